@@ -44,6 +44,7 @@ import { Peers } from './replica/object/peers.ts';
 import { StorageQuota } from './replica/object/quota.ts';
 import { WatchSockets } from './replica/object/sockets.ts';
 import { SteadyClock } from './replica/object/steady-clock.ts';
+import { chargeUnflushed } from './replica/object/unflushed-charge.ts';
 import { UsageCount } from './replica/object/usage-count.ts';
 import {
   dispatchTable,
@@ -139,7 +140,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   readonly #reportOperations = dispatchTable<Running, ReportOperation>(
     {
       counts: ({ driver }, prefixes) => countsOf(driver.readServer, this.ctx.storage.kv, prefixes),
-      standing: ({ log, driver }) => standingOf(log, driver.state, driver.group),
+      standing: ({ log, driver }) => ({
+        ...standingOf(log, driver.state, driver.group),
+        lacksOnlyBackgroundWrites: driver.lacksOnlyBackgroundWrites,
+      }),
       stats: (running) => this.#stats(running),
     },
     leaderOf,
@@ -152,6 +156,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const identity = this.#identity.read();
     this.#tombstone = identity?.tombstone;
     this.#startIfMember(identity);
+    if (this.#running !== undefined) this.#alarm.load();
   }
 
   /** The HTTP entry point: `http://replica/TENANT/SHARD/ID/OPERATION`. */
@@ -207,7 +212,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     // A purge must also work on a damaged replica.
     if (name !== OPERATIONS.purge.name) {
       if (this.#tombstone !== undefined && lifecycle === undefined) return tombstoneResponse(this.#tombstone);
-      if (operationNamed(name)?.isPassive === false || this.#running?.driver.replaying) this.#activate();
+      if (operationNamed(name)?.isPassive === false || this.#running?.driver.isInDoubt) this.#activate();
       if (this.#damaged) return encodeFailure('unavailable', 0);
     }
     if (lifecycle !== undefined) return lifecycle(undefined, body, 0).catch(ownRejection);
@@ -230,9 +235,14 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       if (report !== undefined) return await report(running, body, peer);
       const serve = DRIVER_OPERATIONS.get(name);
       if (serve === undefined) throw new Rejection('malformed');
-      if (driver.replaying && operationNamed(name)!.isPassive) await driver.replay();
+      if (name === OPERATIONS.work.name) this.#usage.outboxRead();
+      const { isPassive } = operationNamed(name)!;
+      if (isPassive && driver.replaying) await driver.replay();
+      // Those are settled in the background. A leader has begun that already.
+      const isAside = isPassive && driver.lacksOnlyBackgroundWrites;
+      if (isAside && !driver.isLeader) this.ctx.waitUntil(driver.replay().catch((error) => this.#fail(error, life)));
       const response = await serve(driver, body, peer);
-      const { introduced } = peers;
+      const introduced = isAside ? undefined : peers.introduced;
       if (introduced !== undefined) await introduced;
       return this.#tombstone === undefined ? response : encodeFailure('unknown', 0);
     } catch (error) {
@@ -448,8 +458,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const size = traitsOf(identity.tenant).limitedByDefault ? new DatabaseSize(this.#bytes) : undefined;
     const loops = new LoopsLink(this.env, { ...identity, driver, now: this.#clock.now, together: settings.together });
     this.#running = { identity, log, peers, driver, transport, life, settings, size, loops };
-    this.#sockets.start(driver);
+    // The watches from before a hibernation have had these entries.
     driver.applyCommitted();
+    this.#sockets.start(driver);
+    if (driver.isLeader && driver.isInDoubt) this.#activate();
   }
 
   #peersOf(identity: Identity): Peers {
@@ -469,6 +481,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
       freeBytes: (state) => settings.limits(state).storageQuotaBytes - this.#bytes(),
       memory: isolateMemory,
+      unflushed: chargeUnflushed(this.env, this.ctx.id.name),
       writeCount: this.#writeCount,
       resume: this.#resume,
       defersCompaction: () => this.#running?.size?.isSmall === true,
@@ -543,7 +556,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#sockets.sleep();
     peers.disconnect();
     this.#clock.save();
-    if (alarm !== undefined) this.#alarm.schedule(this.#clock.toSystem(alarm));
+    // Setting an alarm in the constructor would cancel the one that has caused the start.
+    if (alarm !== undefined && this.#dormant === undefined) this.#alarm.schedule(this.#clock.toSystem(alarm));
     this.#usage.asleep();
   }
 }

@@ -52,6 +52,8 @@ export interface HubSink {
   end(id: WatcherId): void;
   /** The state has changed in a way that watchers may need to know. */
   changed?(): void;
+  /** Every live watcher has everything up to `revision`. Without it, each gets a frame of its own before a sleep. */
+  complete?(revision: Revision): void;
   /** Something could go out at once; call {@link Hub.pump} soon, which is asked for once until then. */
   wake(): void;
   /** No memory is left for frames. The hub tries again at the next pump. */
@@ -73,6 +75,7 @@ export class Hub {
   /** Watchers that the current round of progress frames has yet to reach, and when the last round began. */
   #round: Watcher[] = [];
   #roundRevision = 0;
+  #completeRevision = 0;
   #roundPeriod: number;
   #woken = false;
   #advancedTo: Revision = 0;
@@ -138,9 +141,22 @@ export class Hub {
   /** Tells idle watchers of writes since the last round: by `now` if its period is over, and always before a sleep. */
   catchUp(now: number, sleeping: boolean): void {
     const period = Math.floor(now / PROGRESS_MS);
-    if (this.#roundRevision >= this.#state.scalars.revision || (!sleeping && period <= this.#roundPeriod)) return;
+    const { revision } = this.#state.scalars;
+    if (this.#roundRevision >= revision || (!sleeping && period <= this.#roundPeriod)) return;
+    if (sleeping && this.#sink.complete !== undefined) {
+      if (this.#completeRevision >= revision) return;
+      this.#completeRevision = revision;
+      this.#release();
+      this.#sink.complete(revision);
+      return;
+    }
     this.#startRound();
     if (!sleeping) this.#roundPeriod = period;
+  }
+
+  isLive(id: WatcherId): boolean {
+    const watcher = this.#watchers.get(id);
+    return watcher !== undefined && isLive(watcher);
   }
 
   /** Takes in what was just applied; call it directly after apply, with every version since the last call. */
@@ -288,7 +304,8 @@ export class Hub {
     if (watcher.cursor?.phase === 'events' && watcher.cursor.revision === revision) {
       watcher.cursor = undefined;
       watcher.group.live = withMember(watcher.group.live, watcher);
-      if (watcher.wantsProgress || watcher.told < this.#roundRevision) this.#tell(watcher);
+      const announced = Math.max(this.#roundRevision, this.#completeRevision);
+      if (watcher.wantsProgress || watcher.told < announced) this.#tell(watcher);
     }
     this.#schedule(watcher);
   }

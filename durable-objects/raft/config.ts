@@ -10,6 +10,7 @@ export function resolveConfig(config: Config): Settings {
     electionTimeoutMs: 1000,
     yieldsTo: () => false,
     pairsWith: () => false,
+    resumesAtEntries: () => false,
     heartbeatIntervalMs: 150,
     maxAppendBytes: 1 << 20,
     maxInflightAppends: 64,

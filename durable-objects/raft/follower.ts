@@ -1,7 +1,7 @@
 import { invariant } from './invariant.ts';
 import { commitWithLeader } from './pairs.ts';
 import type { RaftState } from './state.ts';
-import type { Append, Heartbeat, Index, NodeId, Snapshot, Stored } from './types.ts';
+import { type Append, type Heartbeat, type Index, NONE, type NodeId, type Snapshot, type Stored } from './types.ts';
 
 /** The leader sends entries. */
 export function onAppend(raft: RaftState, message: Append): void {
@@ -23,6 +23,13 @@ export function onHeartbeat(raft: RaftState, { from, commit, round, quiesce }: H
   raft.log.commitTo(commit);
   raft.quiescent = quiesce && raft.log.lastIndex === commit && raft.held.size === 0;
   if (!quiesce) raft.send({ type: 'heartbeat-response', to: from, round, commit: raft.log.committed });
+}
+
+/** Stops the timers of a follower that has applied its whole log, and awaits nothing from its leader. */
+export function quiesceFollower(raft: RaftState): void {
+  const { log } = raft;
+  if (raft.role !== 'follower' || raft.leader === NONE || log.applied !== log.lastIndex) return;
+  raft.quiescent ||= raft.held.size === 0 && raft.forwardedReads.size === 0;
 }
 
 /** The entries may arrive after this message, or not be durable here yet. */

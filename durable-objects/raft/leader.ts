@@ -1,6 +1,6 @@
 import { encodeMembership } from './codec.ts';
 import { changeMembership } from './membership.ts';
-import { confirmReads, sendHeartbeats } from './reads.ts';
+import { confirmReads, sendHeartbeat, sendHeartbeats } from './reads.ts';
 import { appendOwn, finishTransfer, ownLogDurable } from './replication.ts';
 import type { RaftState } from './state.ts';
 import {
@@ -127,8 +127,9 @@ export function canQuiesce(raft: RaftState): boolean {
   return true;
 }
 
-/** Falls silent, and tells the others. */
-export function quiesce(raft: RaftState): void {
-  sendHeartbeats(raft, true);
+/** Falls silent, and tells the others, except those that know the commit index and quiesce by themselves. */
+export function quiesce(raft: RaftState, quiescesAlone: (id: NodeId) => boolean): void {
+  for (const [id, { sentCommit }] of raft.tracker.entries())
+    if (id !== raft.id && (sentCommit < raft.log.committed || !quiescesAlone(id))) sendHeartbeat(raft, id, true);
   raft.quiescent = true;
 }

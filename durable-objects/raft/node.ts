@@ -1,14 +1,14 @@
 import { decodeMembership } from './codec.ts';
 import { resolveConfig } from './config.ts';
 import { campaign, ownVoteDurable } from './election.ts';
-import { sendAccepted, wantsSnapshot } from './follower.ts';
+import { quiesceFollower, sendAccepted, wantsSnapshot } from './follower.ts';
 import { invariant } from './invariant.ts';
 import * as leading from './leader.ts';
 import { commitWithLeader } from './pairs.ts';
 import { nextDeadline, step, tick, wake } from './raft.ts';
 import { confirmReads, readRoundDue, requestRead, startReadRound } from './reads.ts';
 import { advanceCommit, appendsOwed, flushAppends, ownLogDurable } from './replication.ts';
-import { resume, takeResumePoint } from './resume.ts';
+import { resume, takeMark, takeResumePoint } from './resume.ts';
 import { RaftState } from './state.ts';
 import type {
   Config,
@@ -54,6 +54,7 @@ export class RawNode {
   constructor(config: Config, resumeAt?: ResumePoint) {
     this.#raft = new RaftState(resolveConfig(config));
     if (resumeAt !== undefined) resume(this.#raft, resumeAt);
+    if (this.isLeader && this.#raft.log.committed < this.#raft.log.lastIndex) wake(this.#raft, true);
     this.#softState = { role: this.#raft.role, leader: this.#raft.leader };
     this.#durable = { ...config.storage.initialState().hardState };
   }
@@ -77,13 +78,13 @@ export class RawNode {
 
   /** Appends bytes to the log of a leader; elsewhere refuses and names the leader. */
   propose(data: Uint8Array, now: Time): ProposeResult {
-    this.#wake(now);
+    this.wake(now, true);
     return leading.propose(this.#raft, 'normal', data);
   }
 
   /** As `propose`, for a change of membership; one at a time. Throws RangeError if it does not fit the membership. */
   proposeMembership(change: MembershipChange, now: Time): ProposeResult {
-    this.#wake(now);
+    this.wake(now);
     return leading.proposeMembership(this.#raft, change);
   }
 
@@ -92,19 +93,19 @@ export class RawNode {
    * the read, unique on this node across restarts. A follower passes the question on to the leader.
    */
   readIndex(context: number, now: Time): ReadIndexResult {
-    this.#wake(now);
+    this.wake(now, true);
     return requestRead(this.#raft, context);
   }
 
   /** On a leader: lets `id` catch up, then campaign. Proposals are refused until that succeeded or a timeout has passed. */
   transferLeadership(id: NodeId, now: Time): TransferResult {
-    this.#wake(now);
+    this.wake(now);
     return leading.transferLeadership(this.#raft, id);
   }
 
   /** Starts an election now (pre-vote first), without waiting for a timeout. Ignored on a leader. */
   campaign(now: Time): void {
-    this.#wake(now);
+    this.wake(now);
     campaign(this.#raft, false);
   }
 
@@ -167,7 +168,7 @@ export class RawNode {
     const raft = this.#raft;
     invariant(this.#outstanding === undefined, () => 'a state was installed before the last Ready was acknowledged');
     invariant(raft.role !== 'leader', () => 'a leader cannot install a state');
-    this.#wake(now);
+    this.wake(now);
     raft.log.restore(snapshot);
     raft.tracker.setMembership(snapshot.membership, snapshot.index + 1);
     raft.held.clear();
@@ -215,6 +216,8 @@ export class RawNode {
       readStates: raft.readStates,
       droppedReads: raft.droppedReads,
     };
+    const mark = entries.length > 0 ? takeMark(raft) : undefined;
+    if (mark !== undefined) ready.mark = mark;
     if (softState !== undefined) ready.softState = softState;
     if (hardState !== undefined) ready.hardState = hardState;
     const membership = lastMembership(committedEntries);
@@ -256,8 +259,13 @@ export class RawNode {
   }
 
   /** Falls silent, if `canQuiesce()`: tells the followers and stops all timers until the next input. */
-  quiesce(): void {
-    if (this.canQuiesce()) leading.quiesce(this.#raft);
+  quiesce(quiescesAlone: (id: NodeId) => boolean = () => false): void {
+    if (this.canQuiesce()) leading.quiesce(this.#raft, quiescesAlone);
+  }
+
+  /** On a follower: stops the timers if it lacks nothing. Always safe, but it no longer notices the loss of its leader. */
+  quiesceFollower(): void {
+    if (!this.hasReady() && this.#outstanding === undefined) quiesceFollower(this.#raft);
   }
 
   /** What the driver may store, and give to the next instance. */
@@ -328,9 +336,10 @@ export class RawNode {
     return { id, role, leader, term, vote, commit, applied, lastIndex, membership, quiescent, transferee, peers };
   }
 
-  #wake(now: Time): void {
+  /** Starts the timers of a quiescent node. See `wake` in `raft.ts`. */
+  wake(now: Time, isSending = false): void {
     this.#raft.advanceClock(now);
-    wake(this.#raft);
+    wake(this.#raft, isSending);
   }
 
   #changedHardState(): HardState | undefined {

@@ -1,7 +1,7 @@
 import { answerVote, campaign, countPreVote, countVote, onTimeoutNow } from './election.ts';
 import { onAppend, onHeartbeat, onSnapshot, onStored, refuseHeld, sendAccepted } from './follower.ts';
 import { onHeartbeatResponse, settleMembership, tickLeader } from './leader.ts';
-import { nextRoundAt, onReadIndex, onReadIndexResponse, refuseRead } from './reads.ts';
+import { confirmsAtOnce, nextRoundAt, onReadIndex, onReadIndexResponse, refuseRead } from './reads.ts';
 import { onAppendResponse } from './replication.ts';
 import { isRolledBack } from './resume.ts';
 import type { RaftState } from './state.ts';
@@ -35,7 +35,7 @@ const LATE_ANSWERS: ReadonlySet<MessageType> = new Set(['append-response', 'hear
 /** Takes in a message from a peer. */
 export function step(raft: RaftState, message: Message): void {
   if (message.to !== raft.id || message.from === raft.id) return;
-  if (raft.quiescent && wakes(message)) wake(raft);
+  if (raft.quiescent && wakes(raft, message)) wake(raft);
   if (message.term > raft.term) {
     if (!stepHigherTerm(raft, message)) return;
   } else if (message.term < raft.term) {
@@ -83,22 +83,24 @@ function ifLeader<M extends { commit: Index }>(handle: (raft: RaftState, message
   };
 }
 
-function wakes(message: Message): boolean {
+function wakes(raft: RaftState, message: Message): boolean {
+  if (message.type === 'read-index' && raft.role === 'leader') return !confirmsAtOnce(raft, message.from);
   return !LATE_ANSWERS.has(message.type) && !(message.type === 'heartbeat' && message.quiesce);
 }
 
 /**
  * Ends the rest. Nothing that was known of the others before it counts any more: a leader has to hear a quorum anew,
- * a follower has to hear its leader within an election timeout and meanwhile does not protect it.
+ * a follower has to hear its leader within an election timeout and meanwhile does not protect it. `isSending`: the leader
+ * is about to send to all anyway, so it needs no heartbeat yet.
  */
-export function wake(raft: RaftState): void {
+export function wake(raft: RaftState, isSending = false): void {
   if (!raft.quiescent) return;
   raft.quiescent = false;
   raft.leaderHeardAt = Number.NEGATIVE_INFINITY;
   if (raft.role === 'leader') {
     raft.tracker.checkQuorum(raft.id);
     raft.electionDeadline = raft.now + raft.settings.electionTimeoutMs;
-    raft.heartbeatDeadline = raft.now;
+    raft.heartbeatDeadline = raft.now + (isSending ? raft.settings.heartbeatIntervalMs : 0);
   } else {
     raft.restartElectionTimer();
   }

@@ -21,9 +21,16 @@ export function requestRead(raft: RaftState, context: number): ReadIndexResult {
 /** A follower passes on a read. Its message shows that it was in this term after the read came, as a round would. */
 export function onReadIndex(raft: RaftState, { from, context }: MessageOf<'read-index'>): void {
   if (raft.role !== 'leader') refuseRead(raft, from, context);
-  else if (!knowsCommit(raft) || !isPair(raft, from)) queueRead(raft, from, context);
-  else raft.send({ type: 'read-index-response', to: from, context, index: readFloor(raft), rejected: false });
+  else if (!confirmsAtOnce(raft, from)) queueRead(raft, from, context);
+  else {
+    raft.send({ type: 'read-index-response', to: from, context, index: readFloor(raft), rejected: false });
+    // The follower has woken, and may not know what is committed.
+    if (raft.quiescent) sendHeartbeat(raft, from, true);
+  }
 }
+
+/** On a leader: whether a read of that follower needs no round, and so no timer. */
+export const confirmsAtOnce = (raft: RaftState, from: NodeId): boolean => knowsCommit(raft) && isPair(raft, from);
 
 /** Tells a follower that it asked the wrong replica. */
 export function refuseRead(raft: RaftState, to: NodeId, context: number): void {
@@ -66,13 +73,14 @@ export function startReadRound(raft: RaftState): void {
 }
 
 /** Tells every member that the leader is there, what is committed, and the number of the round. */
-export function sendHeartbeats(raft: RaftState, quiesce = false): void {
+export function sendHeartbeats(raft: RaftState): void {
   raft.heartbeatDeadline = raft.now + raft.settings.heartbeatIntervalMs;
-  for (const [to, progress] of raft.tracker.entries()) {
-    if (to === raft.id) continue;
-    const commit = Math.min(progress.match, raft.log.committed);
-    raft.send({ type: 'heartbeat', to, commit, round: raft.round, quiesce });
-  }
+  for (const [to] of raft.tracker.entries()) if (to !== raft.id) sendHeartbeat(raft, to, false);
+}
+
+export function sendHeartbeat(raft: RaftState, to: NodeId, quiesce: boolean): void {
+  const commit = Math.min(raft.tracker.get(to)!.match, raft.log.committed);
+  raft.send({ type: 'heartbeat', to, commit, round: raft.round, quiesce });
 }
 
 /** Answers the reads whose round a quorum has confirmed. */

@@ -86,7 +86,7 @@ export class RaftState {
   membershipIndex: Index = 0;
   /** Leader: the highest index that it has sent in a `stored` message. */
   announced: Index = 0;
-  /** Leader: the index of its last resume point. Later entries are not sent until one of them is durable. */
+  /** Leader: the index of its last resume point. While that is the end of the durable log, later entries are not sent. */
   resumeIndex: Index = -1;
   /** Follower: the highest index that it has received in one, in this term. */
   leaderStored: Index = 0;

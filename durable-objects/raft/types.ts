@@ -221,6 +221,8 @@ export interface Ready {
   hardState?: HardState;
   /** To append to the stored log. Stored entries from `entries[0].index` on are replaced, all of them. */
   entries: Entry[];
+  /** May be stored with the last of `entries`, in the same write. */
+  mark?: LogMark;
   /** True if `entries` or a changed term or vote must be durable; a new commit index alone need not be. */
   mustSync: boolean;
   messages: Message[];
@@ -272,6 +274,8 @@ export interface Config {
   yieldsTo?: (id: NodeId) => boolean;
   /** Whether this replica, as leader, may apply the rules of `pairs.ts` with `id`. By default never. */
   pairsWith?: (id: NodeId) => boolean;
+  /** Whether this replica, as leader, makes its next entries resume points. By default never. */
+  resumesAtEntries?: () => boolean;
   /** Default 150. */
   heartbeatIntervalMs?: number;
   /** Bytes of entry data in one append (one entry may be larger). Default 1 MiB. */
@@ -291,6 +295,18 @@ export interface ResumePoint {
   leader: NodeId;
   /** The end of the log, on the leader. */
   index?: Index;
+  /** Up to here the log is committed, and every member has it. By default `index`. */
+  replicated?: Index;
+}
+
+/** The most entries by which the commit index of a {@link LogMark} is behind its entry. */
+export const MAX_MARK_LAG = 7;
+
+/** What holds once an entry is durable. Stored with the entry, it spares a write of its own. */
+export interface LogMark {
+  commit: Index;
+  /** Whether the entry is a resume point of this leader, with `commit` as its `replicated`. */
+  resumes: boolean;
 }
 
 export type ProposeResult =

@@ -2,18 +2,26 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { type Bill, billOf, OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
 import { buildBundle } from '../edge/rig/bundle.ts';
-import { IDLE_CLUSTER, measureCost, type PerMinute, type Workload } from '../edge/rig/support/steady-load.ts';
+import {
+  IDLE_BUILT_IN,
+  IDLE_CLUSTER,
+  measureCost,
+  type PerMinute,
+  type Workload,
+} from '../edge/rig/support/steady-load.ts';
 import { simulatedRowsPerWrite } from './cost-simulated.ts';
 
 const WORKLOADS: Record<string, Workload> = {
+  'built-in': IDLE_BUILT_IN,
   idle: IDLE_CLUSTER,
   small: { controllers: 4, nodes: 10, pods: 20, watches: 150 },
   busy: { controllers: 8, nodes: 50, pods: 150, watches: 300 },
+  hundred: { controllers: 8, nodes: 100, pods: 300, watches: 600 },
   leases: { controllers: 0, nodes: 1_000, pods: 0, watches: 75 },
   large: { controllers: 8, nodes: 1_000, pods: 3_000, watches: 6_000 },
 };
 /** The rig has one thread, and may not reach their rates. */
-const ON_REQUEST = ['leases', 'large'];
+const ON_REQUEST = ['hundred', 'leases', 'large'];
 
 const MINUTES_PER_MONTH = SECONDS_PER_MONTH / 60;
 
@@ -39,6 +47,8 @@ function countsRow(counts: PerMinute, replicas: number): Record<string, number> 
     'read/write/replica': rounded(counts.rowsRead / counts.writes / replicas),
     'object requests/min': Math.round(counts.billedRequests),
     'active s/min': Math.round(counts.activeSeconds),
+    'replicas alone: rows': rounded(counts.ofReplicas.rowsWritten / counts.writes / replicas),
+    'replicas alone: % active': Math.round((100 * counts.ofReplicas.activeSeconds) / 60 / replicas),
     'CPU ms/request': rounded(counts.workerCpuMs / counts.workerRequests),
   };
 }
@@ -93,6 +103,5 @@ for (const [name, workload] of chosen) {
 }
 console.table(Object.fromEntries(measured.map(({ label, counts, replicas }) => [label, countsRow(counts, replicas)])));
 console.table(Object.fromEntries(measured.map(({ label, counts }) => [label, dollarsRow(counts)])));
-console.log(`"idle, 3 replicas" is the reference: at most 1.3 rows per write and replica, and 200 object requests a minute.
-The second table is in dollars a month. "first" is an account's only cluster, with the plan's fee and allowances.
+console.log(`The second table is in dollars a month. "first" is an account's only cluster, with the plan's fee and allowances.
 CPU time is this machine's, and includes the rig's own work.`);

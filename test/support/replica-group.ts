@@ -86,6 +86,7 @@ export class Group {
     const log = new RaftLog(sql, voters, LOG_LIMITS, this.#options.memory);
     const staging = new SqlStaging(sql);
     member.driver = new Driver(this.#host(member), log, new SqlStorage(sql), NO_SINK, this.#options.retention, staging);
+    member.driver.applyCommitted();
   }
 
   stop(id: number): void {

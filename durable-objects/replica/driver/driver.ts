@@ -24,6 +24,8 @@ import { ReadServer, type ReadSource } from './reads/read-server.ts';
 import { TailView } from './reads/tail-view.ts';
 import { Rejection } from './rejection.ts';
 import { SeatLedger } from './seat-ledger.ts';
+import { AFTER_WORK_MS, Quiescence } from './sleep/quiescence.ts';
+import { loadRestart, saveRestart } from './sleep/stored-commit.ts';
 import { StoredLayout } from './stored-layout.ts';
 import type { StateHead } from './transfer/chunks.ts';
 import { StateTransfer, type TransferOwner } from './transfer/transfer.ts';
@@ -32,8 +34,8 @@ import { Proposer } from './writes/proposer.ts';
 import { WriteBack } from './writes/write-back.ts';
 
 const NO_DATA = new Uint8Array(0);
-/** A leader quiesces after this long without requests. */
-const QUIET_MS = 3_000;
+/** How long a group keeps its timers when its members or its leader change, because another change may have to follow. */
+const CHANGING_MS = 3_000;
 /** Between regions a read would otherwise wait for the rest of the last round, and then for its own. */
 const READ_ROUND_SPACING_MS = 10;
 /** Heartbeats and their responses are billed; four fit the shortest election timeout. The sizes bound memory. */
@@ -75,16 +77,24 @@ export class Driver {
   readonly #reports = new Reports();
   readonly #format: Format;
   readonly #proposer: Proposer;
-  readonly #replayTo: number;
+  readonly #shared: Core;
+  readonly #quiescence: Quiescence;
+  /** The end of the log at the start. */
+  readonly #inherited: number;
+  /** What its last entries write, if the other keys can be served without them. */
+  #keysInDoubt: readonly string[] | undefined;
+  readonly #settled = Promise.withResolvers<void>();
+  /** Messages that may leave, and wait for those of the next `Ready` so that one call takes both. */
+  #persisted: Message[] = [];
   #running = Promise.resolve();
   #busy = false;
   #stopped = false;
   #asleep = false;
   #isStepScheduled = false;
+  #isStarting = false;
+  #hadLeader = false;
   /** A resumed replica that has exchanged no message may have been deposed, or fenced by a recovery. */
   #hasJustResumed: boolean;
-  #activeAt: number;
-  #triedQuiesceAt = Number.NEGATIVE_INFINITY;
 
   /** `limits` bound the retained history. Without `staging` this replica accepts no state transfer. */
   constructor(host: Host, log: RaftLog, storage: Storage, sink: HubSink, limits?: RetentionLimits, staging?: Staging) {
@@ -103,17 +113,22 @@ export class Driver {
     const yieldsTo = (id: number) => outranks(prefers, id, host.id);
     const random = () => host.random();
     const pairsWith = (id: number) => this.pairing.pairsWith(id);
-    const config = { ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, yieldsTo, pairsWith };
-    const resumeAt = host.resume.take();
-    this.#node = new RawNode(config, resumeAt);
-    this.#hasJustResumed = this.#node.isQuiescent;
-    this.#replayTo = log.lastIndex();
+    const resumesAtEntries = () => this.#isSpread && this.#quiescence.isSparse(host.now());
+    const hooks = { yieldsTo, pairsWith, resumesAtEntries };
+    const config = { ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, ...hooks };
+    const restart = loadRestart(log, applied, host);
+    this.#inherited = log.lastIndex();
+    this.#node = new RawNode(config, restart?.point);
+    this.#hasJustResumed = this.#node.leader !== 0;
+    this.#keysInDoubt = this.#hasJustResumed ? restart?.keysInDoubt : undefined;
     this.#preferred = new PreferredLeader(this.#node, prefers, this.roundTrips);
     this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
     this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#scheduleStep());
     const core = this.#core();
+    this.#shared = core;
     this.pairing = new Pairing(core, () => this.#isSpread);
-    if (resumeAt?.pairs && this.#node.isQuiescent) this.pairing.heard(resumeAt.leader, { pairs: PAIRS.active });
+    if (restart?.pairs && this.#hasJustResumed) this.pairing.heard(this.leader, { pairs: PAIRS.active });
+    this.#quiescence = new Quiescence(core);
     this.readBarrier = new ReadBarrier(core);
     this.#proposer = new Proposer(core, host, {
       format: this.#format,
@@ -121,6 +136,7 @@ export class Driver {
       pairing: this.pairing,
       commonLevel: () => this.#reports.level(log.members, host.id, this.#format.level),
       allKnowRiders: () => log.members.every((id) => id === host.id || this.#reports.knowsRiders(id)),
+      isInDoubt: () => this.isInDoubt,
       logTime: () => this.#logTime(),
     });
     const source: ReadSource = {
@@ -136,7 +152,6 @@ export class Driver {
     this.#housekeeping = new Housekeeping(core, limits, () => host.freeBytes(this.state));
     this.#forwarder = new Forwarder(host);
     this.#writeBack = new WriteBack(core, host);
-    this.#activeAt = now;
     this.#arm();
   }
 
@@ -176,14 +191,28 @@ export class Driver {
     return this.#asleep;
   }
 
-  /** Whether the previous instance stopped with unflushed entries that are not applied again yet. */
-  get replaying(): boolean {
-    return this.state.scalars.applied < Math.min(this.#replayTo, this.#log.lastIndex());
+  /** Whether entries of the previous instance are not applied again yet. */
+  get isInDoubt(): boolean {
+    return this.state.scalars.applied < Math.min(this.#inherited, this.#log.lastIndex());
   }
 
-  /** After a crash: applies the entries that are stored as committed, which needs no quorum. */
+  /** Whether more than leases and events is in doubt, so that the state must not be served yet. */
+  get replaying(): boolean {
+    return this.isInDoubt && (this.#keysInDoubt === undefined || this.#node.applied < this.#node.commit);
+  }
+
+  /** Whether entries are not applied yet, but can change only leases and events. */
+  get lacksOnlyBackgroundWrites(): boolean {
+    return this.isInDoubt && !this.replaying && this.#log.lastIndex() === this.#inherited;
+  }
+
+  /** At the start: applies the entries that are stored as committed, which needs no quorum. A leader sends the rest again. */
   applyCommitted(): void {
+    this.#isStarting = true;
     if (this.#node.applied < this.#node.commit) this.processReady();
+    this.#isStarting = false;
+    this.#writeBack.replayed();
+    if (this.isLeader && this.isInDoubt) this.readBarrier.pendingWrites.add(this.#keysInDoubt!, this.#settled.promise);
   }
 
   /** Waits for the replay. Without a quorum it gives up, and the state stays stale. */
@@ -219,6 +248,7 @@ export class Driver {
       pairs: this.pairing.report,
       quorumMs: this.#preferred.quorumMs,
       riders: true,
+      sleep: this.#quiescence.report,
     };
   }
 
@@ -230,6 +260,9 @@ export class Driver {
     this.#housekeeping.hold(report.paged);
     this.#housekeeping.pins.heard(this.#logTime(), peer, report.pinned);
     if (this.#preferred.heard(peer, report.quorumMs, this.#host.now())) this.#scheduleStep();
+    this.#quiescence.heard(peer, report);
+    const { awakeUntil } = this.#preferred;
+    if (this.isLeader && awakeUntil > this.#host.now()) this.#quiescence.stayAwake(awakeUntil);
     if (this.#preferred.shouldMeasure(this.#host.now())) this.#host.greetPeers();
     const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
     if (verdict?.type === 'outvoted')
@@ -249,7 +282,7 @@ export class Driver {
   async step(messages: readonly Message[]): Promise<void> {
     const now = this.#host.now();
     for (const message of messages) {
-      if (message.type === 'read-index') this.#activeAt = now;
+      this.#quiescence.received(message, now);
       this.#search.contest(message, now);
       this.#node.step(message, now);
     }
@@ -271,19 +304,14 @@ export class Driver {
     const now = this.#host.now();
     if (stalledMs > 0) this.#node.reportStall(stalledMs, now);
     // First, because a heartbeat that is due at the same time would prevent it.
-    if (now >= this.#quietAt()) this.#tryQuiesce(now);
+    if (now >= (this.#quietAt(now) ?? Infinity)) this.#tryQuiesce(now);
     this.#node.tick(now);
     this.#indexBuilder.tick(now);
     this.readBarrier.tick(now);
     this.#proposer.tick(now);
     this.#writeBack.runIfDue();
     if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
-    const level = this.#reports.level(
-      this.#log.members,
-      this.#host.id,
-      this.#format.automaticLevel ?? this.#format.level,
-    );
-    if (this.#node.isLeader) this.#housekeeping.raiseLevel(level, now);
+    this.#raiseLevel(now);
     if (this.#search.orphaned(now)) this.#host.orphaned();
     this.#search.tick(now);
     this.processReady();
@@ -317,13 +345,21 @@ export class Driver {
     return done;
   }
 
+  #raiseLevel(now: number): void {
+    const level = this.#reports.level(
+      this.#log.members,
+      this.#host.id,
+      this.#format.automaticLevel ?? this.#format.level,
+    );
+    if (this.#node.isLeader) this.#housekeeping.raiseLevel(level, now);
+  }
+
   #keepHouse(now: number): void {
     this.#housekeeping.run(now, this.#logTime());
   }
 
   /** Wakes a sleeping replica for its alarm. */
   async wake(): Promise<void> {
-    this.#activeAt = this.#host.now();
     if (this.#node.isLeader && this.hasWork) this.#host.notifyLoops();
     await this.#findLeader(0);
     if (this.#node.isLeader) await this.readBarrier.linearizable();
@@ -351,7 +387,7 @@ export class Driver {
       // These messages depend on no unwritten state. A leader sends entries before it writes them, which is safe
       // because it counts itself only afterwards. It yields first, or the output gate would hold them for that write.
       const ready = this.#node.ready();
-      this.#host.send(ready.messages);
+      this.#host.send(this.#persisted.length > 0 ? [...this.#persisted.splice(0), ...ready.messages] : ready.messages);
       if (this.#hasJustResumed && ready.messages.some(({ type }) => type === 'read-index')) {
         this.#hasJustResumed = false;
         this.#host.greetPeers();
@@ -361,7 +397,9 @@ export class Driver {
       this.#handleReady(ready);
       this.#submit();
     }
+    if (this.#persisted.length > 0) this.#host.send(this.#persisted.splice(0));
     this.#busy = false;
+    this.#quiescence.stepped(this.#host.now(), !this.readBarrier.pending);
     this.#arm();
     // Under load there is always more. One endless run would never set the timer, nor release the frames that await it.
     if (yielded && this.#node.hasReady()) this.processReady();
@@ -394,18 +432,23 @@ export class Driver {
    */
   #handleReady(ready: Ready): void {
     if (ready.hardState !== undefined) this.#log.noteHardState(ready.hardState);
+    // What replaces those entries may write anything.
+    if ((ready.entries[0]?.index ?? Infinity) <= this.#inherited) this.#keysInDoubt = undefined;
     if (ready.mustSync) {
       this.#host.transaction(() => {
-        this.#log.append(ready.entries);
+        this.#log.append(ready.entries, ready.mark);
         this.#log.writeHardState();
       });
       this.#writeBack.runIfDue();
     }
     const appliedBytes = this.#apply(ready.committedEntries, ready.membership);
     this.#node.advance(ready);
-    this.#host.send(ready.messagesAfterPersist);
-    this.readBarrier.settle(ready);
+    this.#persisted = ready.messagesAfterPersist;
+    this.readBarrier.settle(ready, this.#isStarting || this.isInDoubt);
     this.#writeBack.applied(ready.committedEntries.length, appliedBytes);
+    if (ready.softState?.role === 'leader' && this.#hadLeader)
+      this.#quiescence.stayAwake(this.#host.now() + CHANGING_MS);
+    this.#hadLeader ||= this.#node.leader !== 0;
     if (this.#node.leader !== 0) this.#search.end();
     if (ready.softState?.role === 'leader' && this.#inheritsWork) this.#host.notifyLoops();
     if (ready.wantedSnapshot !== undefined) this.transfer.receive(ready.wantedSnapshot.from);
@@ -453,7 +496,8 @@ export class Driver {
       findLeader: (suspect) => this.#findLeader(suspect),
       propose: (kind, payload, now, keys = []) => this.#proposer.proposeOwn(this.#encode(kind, payload), keys, now),
       touch: (now) => {
-        this.#activeAt = now;
+        this.#quiescence.requested(now);
+        if (this.majorityOfOthers === undefined) this.#quiescence.stayAwake(now + CHANGING_MS);
       },
       scheduleStep: () => this.#scheduleStep(),
       arm: () => this.#arm(),
@@ -468,6 +512,7 @@ export class Driver {
       this.#log.install(head, head.highestId);
       if (head.skips !== undefined) this.#host.writeCount.inherit(head.skips);
     });
+    this.#keysInDoubt = undefined;
     this.state = this.#stateOf(this.#storage);
     this.hub = new Hub(this.state, this.#sink);
     this.layout.invalidate();
@@ -485,6 +530,7 @@ export class Driver {
     this.#busy = true;
     this.#proposer.stop();
     this.readBarrier.stop();
+    this.#settled.resolve();
     this.#writeBack.stop();
     this.tailView.release();
     this.#log.cache.clear();
@@ -500,18 +546,22 @@ export class Driver {
     const compacted = this.state.scalars.compacted;
     const { state } = this;
     for (const entry of entries) {
-      const { advancedTo } = state;
+      const [{ advancedTo }, { revision }] = [state, state.scalars];
       const outcome = state.apply(entry.index, entry.type === 'normal' ? entry.data : NO_DATA);
       this.#proposer.applied(entry, outcome);
+      // Entries that are replayed together can be hours apart.
+      if (this.#isStarting && state.scalars.revision > revision) this.#housekeeping.grown(0);
       if (state.advancedTo !== advancedTo) this.#host.writeCount.skipped(state.advancedFrom, state.advancedTo);
     }
     if (membership !== undefined) {
+      this.#quiescence.stayAwake(this.#host.now() + CHANGING_MS);
       this.#host.transaction(() => {
         this.#log.setMembership(membership);
         this.state.flush();
       });
     }
     this.#host.followLog(state.scalars.time);
+    if (!this.isInDoubt) this.#settled.resolve();
     const changes = this.state.takeFresh();
     this.layout.applied(changes);
     this.#writeBack.changed(changes);
@@ -523,7 +573,10 @@ export class Driver {
       this.#housekeeping.grown(bytes);
       this.readBarrier.applied(this.#host.now());
     }
-    if (this.state.takeWork() && this.#node.isLeader) this.#host.notifyLoops();
+    if (this.state.takeWork() && !this.#isStarting) {
+      this.#quiescence.stayAwake(this.#host.now() + AFTER_WORK_MS);
+      if (this.#node.isLeader) this.#host.notifyLoops();
+    }
     let replacedBytes = 0;
     for (const { replaced } of changes)
       if (replaced !== undefined && replaced.revision <= state.storedRevision) replacedBytes += replaced.record.length;
@@ -536,7 +589,6 @@ export class Driver {
     const now = this.#host.now();
     const found = this.#search.find(suspect, now);
     if (found === undefined) return;
-    this.#activeAt = now;
     this.#arm();
     await found;
     if (this.#stopped) throw new Rejection('unavailable');
@@ -551,16 +603,18 @@ export class Driver {
     return Math.max(this.#host.now(), this.state.scalars.time);
   }
 
-  /** When an idle leader next tries to quiesce. An attempt can fail while a follower is behind. */
-  #quietAt(): number {
-    return Math.max(this.#activeAt, this.#triedQuiesceAt) + QUIET_MS;
+  /** When a leader quiesces. Undefined while it waits for an input, as from a follower that is behind. */
+  #quietAt(now: number): number | undefined {
+    if (!this.#node.isLeader || this.#node.isQuiescent) return undefined;
+    const { notBefore } = this.#quiescence;
+    if (now < notBefore) return notBefore;
+    return !this.#proposer.pending && !this.readBarrier.pending && this.#node.canQuiesce() ? now : undefined;
   }
 
   #tryQuiesce(now: number): void {
-    this.#triedQuiesceAt = now;
     this.#keepHouse(now);
-    const waiting = this.#proposer.pending || this.readBarrier.pending;
-    if (!waiting) this.#node.quiesce();
+    this.#raiseLevel(now);
+    this.#quiescence.quiesce();
   }
 
   /** Sets the timer to the earliest deadline. Without one, prepares for hibernation. */
@@ -570,14 +624,15 @@ export class Driver {
     next = earliest(next, earliest(this.readBarrier.deadline, this.#search.deadline));
     next = earliest(next, earliest(this.#indexBuilder.deadline, this.#proposer.deadline));
     if (this.#node.isLeader && !this.#node.isQuiescent)
-      next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));
+      next = earliest(next, earliest(this.#housekeeping.deadline, this.#quietAt(now)));
     this.#host.setTimer(next);
     this.#asleep = next === undefined;
     this.hub.catchUp(now, this.#asleep);
     if (next !== undefined) return;
+    if (this.#node.applied === this.#node.commit)
+      saveRestart(this.#shared, this.#host, { resumes: this.#isSpread, pairs: this.pairing.followsActive });
     this.#log.cache.clear();
-    const point = this.#isSpread ? this.#node.takeResumePoint() : undefined;
-    if (point !== undefined) this.#host.resume.save({ ...point, pairs: this.pairing.followsActive });
+    this.#writeBack.slept();
     this.#host.sleep(this.#node.isLeader ? leaderAlarm(this.#host, this.state, this.#housekeeping) : undefined);
   }
 

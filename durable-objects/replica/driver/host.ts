@@ -1,7 +1,7 @@
 import type { Group } from '../../../src/protocol/groups/group.ts';
 import type { Format } from '../../../src/protocol/storage/commands.ts';
 import type { Layout } from '../../../src/protocol/storage/layout.ts';
-import type { MemoryBudget } from '../../../src/util/memory-budget.ts';
+import type { MemoryBudget, Reservation } from '../../../src/util/memory-budget.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import type { Message } from '../../raft/types.ts';
 import type { ResumeStore } from '../sql/resume-store.ts';
@@ -13,6 +13,8 @@ export interface Host {
   group: Group | undefined;
   /** The isolate's budget. */
   memory: MemoryBudget;
+  /** Counts the changes that are not written back. By default a new charge of `memory`. */
+  unflushed?: Reservation;
   writeCount: WriteCount;
   resume: ResumeStore;
   now(): number;

@@ -214,6 +214,7 @@ const isSameReport = (a: Report, b: Report): boolean =>
   a.pinned === b.pinned &&
   a.pairs === b.pairs &&
   a.quorumMs === b.quorumMs &&
+  a.sleep === b.sleep &&
   a.roundTripMs === b.roundTripMs;
 
 /** Whether a leader sends the message to all, and needs responses only from a majority. */

@@ -23,6 +23,14 @@ export class Alarm {
     this.#onOverdue = onOverdue;
   }
 
+  /** Finds the alarm of an earlier instance. A replica that is evicted between writes would otherwise postpone it for ever. */
+  load(): void {
+    const keep = (at: number | null): void => {
+      if (at !== null && at > Date.now() && this.#pending === undefined) [this.#pending, this.#at] = ['scheduled', at];
+    };
+    this.#ctx.storage.getAlarm().then(keep, (error: unknown) => logPlatformError("reading a replica's alarm", error));
+  }
+
   /** Replaces a scheduled alarm, which the caller schedules again after this one has fired. */
   immediately(): void {
     if (this.#timer !== undefined || this.#disabled) return;

@@ -16,6 +16,8 @@ import type { CallDepth } from './call-depth.ts';
  * some reads, seconds apart, and each new connection is billed as two requests.
  */
 const IDLE_MS = 30_000;
+/** A connection pays only if the group stays awake, so this many frames after each sleep go without one. */
+const PLAIN_FRAMES = 3;
 /** Time without calls to an overloaded peer. Raft cannot give up on a member, so calls resume afterwards. */
 const OVERLOAD_PAUSE_MS = 1_000;
 /** Smaller frames are not charged to the memory budget. */
@@ -28,6 +30,8 @@ interface Peer {
   /** The last call failed: no connection is dialled until one succeeds. */
   failing: boolean;
   called: boolean;
+  /** Since the last sleep. */
+  frames: number;
   overload: { error: unknown; at: number } | undefined;
 }
 
@@ -104,16 +108,20 @@ export class Peers {
 
   #post(id: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const operation = `${OPERATIONS.raft.name}?from=${this.#identity.id}`;
-    const { channel, failing } = this.#peer(id);
+    const peer = this.#peer(id);
+    const { channel, failing } = peer;
     if (channel.isOpen)
       return this.#guarded(id, () => channel.call(withTag(operation, tagOf(this.#identity.group)), frame, timeoutMs));
-    if (!failing) channel.connect();
+    if (++peer.frames > PLAIN_FRAMES && !failing) channel.connect();
     return this.call(id, operation, frame, timeoutMs);
   }
 
   /** Closes every connection once its calls have ended: an open one prevents hibernation at both ends. */
   disconnect(): void {
-    for (const { channel } of this.#peers.values()) channel.rest();
+    for (const peer of this.#peers.values()) {
+      peer.channel.rest();
+      peer.frames = 0;
+    }
   }
 
   async #guarded(id: number, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
@@ -145,7 +153,7 @@ export class Peers {
     if (peer === undefined) {
       const dial = () => this.#request(id, DIAL_MS, dialCalls);
       const channel = new Channel({ dial, keep: this.#waitUntil, idleMs: IDLE_MS, lifeMs: Number.POSITIVE_INFINITY });
-      peer = { channel, failing: false, called: false, overload: undefined };
+      peer = { channel, failing: false, called: false, frames: 0, overload: undefined };
       this.#peers.set(id, peer);
     }
     return peer;

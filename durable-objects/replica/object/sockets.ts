@@ -120,6 +120,17 @@ export class WatchSockets implements HubSink {
     for (const peer of this.#restored) this.#requestStreams(peer);
   }
 
+  complete(revision: number): void {
+    const hub = this.#driver?.hub;
+    for (const peer of this.#peers.values()) {
+      if (hub === undefined || peer.streams.size === 0) continue;
+      // The Worker may have streams that this instance does not know.
+      const areLive = !this.#restored.has(peer) && peer.streams.values().every((stream) => hub.isLive(stream));
+      if (areLive && peer.complete(encodeFrame('progress', revision))) continue;
+      for (const stream of peer.streams.values()) hub.progress(stream);
+    }
+  }
+
   wake(): void {
     if (this.#pumps > 0) return;
     const now = Date.now();

@@ -15,12 +15,17 @@ import { firstRow, type Sql } from '../sql/sql.ts';
 const KEY = 'usage';
 const SAVE_MS = 60_000;
 const MESSAGES_PER_REQUEST = 20;
+/** What the controllers' objects take for a run of their own: an alarm, a note, the standby's alarm and some round trips. */
+const CONTROLLER_RUN: Billed = [3, 0.5, 2, 0];
+/** Reads of the outbox that are closer belong to one run. */
+const RUN_GAP_MS = 3_000;
 
 interface Unsaved extends Pick<ObjectUsage, 'since' | 'recent'> {
   savedAt: number;
   /** Since the last count. */
   requests: number;
   rowsLoaded: number;
+  controllerRuns: number;
 }
 
 /** By the bindings and the object's name. An isolate usually outlives a hibernation; if not, a minute is lost. */
@@ -32,11 +37,19 @@ export class UsageCount {
   /** As of the last count. */
   #changes: number;
   #awakeSince: number | undefined;
+  #outboxReadAt = Number.NEGATIVE_INFINITY;
 
   constructor(storage: DurableObjectStorage, env: object, name = '') {
     const byName = unsaved.get(env) ?? new LRUCache<string, Unsaved>({ max: 1_024 });
     this.#storage = storage;
-    this.#unsaved = byName.get(name) ?? { since: Date.now(), recent: [], savedAt: 0, requests: 0, rowsLoaded: 0 };
+    this.#unsaved = byName.get(name) ?? {
+      since: Date.now(),
+      recent: [],
+      savedAt: 0,
+      requests: 0,
+      rowsLoaded: 0,
+      controllerRuns: 0,
+    };
     unsaved.set(env, byName.set(name, this.#unsaved));
     this.#changes = this.#readChanges();
   }
@@ -63,6 +76,12 @@ export class UsageCount {
 
   messages(count = 1): void {
     this.#unsaved.requests += count / MESSAGES_PER_REQUEST;
+  }
+
+  /** The controllers count nothing themselves, so their runs are modelled here. */
+  outboxRead(): void {
+    if (elapsedSince(this.#outboxReadAt) >= RUN_GAP_MS) this.#unsaved.controllerRuns++;
+    this.#outboxReadAt = Date.now();
   }
 
   /** Call it whenever the replica's timer is set. */
@@ -93,12 +112,14 @@ export class UsageCount {
 
   #count(): void {
     const [now, changes, { recent }] = [Date.now(), this.#readChanges(), this.#unsaved];
-    const billed: Billed = [
+    const own: Billed = [
       changes - this.#changes,
       Math.max(0, now - (this.#awakeSince ?? now)) / 1000,
       this.#unsaved.requests,
       this.#unsaved.rowsLoaded,
     ];
+    const billed = sumBilled([own, CONTROLLER_RUN.map((count) => count * this.#unsaved.controllerRuns) as Billed]);
+    this.#unsaved.controllerRuns = 0;
     if (billed.every((count) => count === 0)) return;
     const { time } = emptyInterval(now);
     recent.push([time, recent.at(-1)?.[0] === time ? sumBilled([recent.pop()![1], billed]) : billed]);

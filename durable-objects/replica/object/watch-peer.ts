@@ -70,6 +70,15 @@ export class WatchPeer {
     else closeQuietly(this.socket, WATCH_CLOSE + STATUSES.indexOf(end.status), String(end.revision));
   }
 
+  /** Sends one progress frame for all streams. False if the Worker needs one for each. */
+  complete(frame: Uint8Array): boolean {
+    if (this.#sender === undefined) return false;
+    let id = 0;
+    for (const each of this.streams.keys()) id = Math.max(id, each);
+    writeRecord(this.#sender, { id, kind: REPLY.complete, body: frame });
+    return true;
+  }
+
   /** Makes the Worker open this socket's watches again, from their cursors. */
   requestStreams(): void {
     if (this.#sender !== undefined) writeRecord(this.#sender, { id: 0, kind: REPLY.resend, body: NO_BODY });

@@ -1,15 +1,17 @@
 import type { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { checksum } from '../../keyspace/checksum.ts';
-import type { Entry, HardState, LogStorage, Membership, SnapshotMetadata } from '../../raft/types.ts';
+import type { Entry, HardState, LogMark, LogStorage, Membership, SnapshotMetadata } from '../../raft/types.ts';
 import { DamagedError, verify } from './damage.ts';
 import { LogCache } from './log-cache.ts';
+import { decodeMark, encodeMark } from './log-marks.ts';
 import { planDeletion, SPARE_LIMIT, type SpareLimit, STEP_ROWS } from './spare-rows.ts';
 import { blob, firstPart, firstRow, furtherParts, joinParts, reusingInsert, type Sql } from './sql.ts';
 
 const TYPES = ['normal', 'membership'] as const;
 const PARTS = 'SELECT data FROM log_parts WHERE entry = ? ORDER BY part';
-const insertEntries = reusingInsert('log', ['entry', 'term', 'type', 'data', 'checksum']);
+const insertEntries = reusingInsert('log', ['entry', 'term', 'type', 'data', 'checksum', 'mark']);
 const DEAD = 'SELECT entry, length(data) FROM log WHERE entry <= ? ORDER BY entry LIMIT ?';
+const LAST_CHANGE = 'SELECT max(entry) FROM log WHERE entry > ? AND type <> 0';
 const STATE = 'term, vote, committed, membership, highest_id, before_index, before_term';
 const WRITE_STATE = `INSERT OR REPLACE INTO raft (one, ${STATE}, checksum) VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?)`;
 const NEW_STATE: [number, number, number, string, number, number, number] = [0, 0, 0, '', 0, 0, 0];
@@ -48,6 +50,8 @@ export class RaftLog implements LogStorage {
   #spares: number[];
   /** Bytes of all entries' data. */
   #bytes: number;
+  /** That of the last entry. */
+  #mark: LogMark | undefined;
 
   /** `voters` are the first members of a new group. A stored membership overrides them. */
   constructor(sql: Sql, voters: readonly number[], limits = LOG_LIMITS, memory?: MemoryBudget) {
@@ -58,12 +62,14 @@ export class RaftLog implements LogStorage {
     const [term, vote, commit, text, highest, index, beforeTerm] = (row ?? NEW_STATE) as typeof NEW_STATE;
     if (row !== undefined) verify('raft', 0, row[7], checksum(row.slice(0, 7).join()));
     this.#stored = { term, vote, commit };
-    this.#hardState = this.#stored;
     this.#before = { index, term: beforeTerm };
     this.#cacheMembership(row === undefined ? firstMembership(voters) : (JSON.parse(text) as Membership));
     this.#highestId = Math.max(highest, highestOf(this.#membership));
-    this.#last = Number(firstRow(sql, 'SELECT max(entry) FROM log')?.[0] ?? this.#before.index);
-    this.#lastChange = this.#last;
+    const [last, sum, mark] = firstRow(sql, 'SELECT entry, checksum, mark FROM log ORDER BY entry DESC LIMIT 1') ?? [];
+    this.#last = Number(last ?? this.#before.index);
+    this.#mark = decodeMark(this.#last, sum, mark);
+    this.#hardState = { term, vote, commit: this.storedCommit };
+    this.#lastChange = Number(firstRow(sql, LAST_CHANGE, commit)?.[0] ?? 0);
     this.#bytes = this.#bytesBetween(index + 1, this.#last);
     const dead = this.#deadRows(SPARE_LIMIT);
     this.#spares = dead.count === 0 ? dead.indexes : [];
@@ -100,6 +106,16 @@ export class RaftLog implements LogStorage {
   /** Whether the log is larger than what is retained for a member that is down. */
   get overfull(): boolean {
     return this.#bytes > this.#limits.bytes;
+  }
+
+  /** What the last entry's row says. */
+  get mark(): LogMark | undefined {
+    return this.#mark;
+  }
+
+  /** The commit index that a restart would find in the log. */
+  get storedCommit(): number {
+    return Math.max(this.#stored.commit, this.#mark?.commit ?? 0);
   }
 
   initialState(): { hardState: HardState; membership: Membership } {
@@ -139,12 +155,13 @@ export class RaftLog implements LogStorage {
     return { index: this.#before.index, term: this.#before.term, membership: this.#membership };
   }
 
-  /** Writes entries, replacing stored ones from the first of them on. */
-  append(entries: readonly Entry[]): void {
+  /** Writes entries, replacing stored ones from the first of them on. `mark` goes with the last. */
+  append(entries: readonly Entry[], mark?: LogMark): void {
     const first = entries[0];
     if (first === undefined) return;
     if (first.index <= this.#last) this.#cut(first.index);
-    writeEntries(this.#sql, entries, this.#spares.splice(0, entries.length));
+    writeEntries(this.#sql, entries, this.#spares.splice(0, entries.length), mark);
+    this.#mark = mark;
     for (const entry of entries) {
       const { index, term, type, data } = entry;
       if (type === 'membership') this.#lastChange = index;
@@ -175,7 +192,7 @@ export class RaftLog implements LogStorage {
 
   /** Lets a restart apply the log up to `index`, which is committed and stored, without a quorum. */
   writeCommit(index: number): void {
-    if (index > this.#stored.commit) this.#writeState({ ...this.#stored, commit: index });
+    if (index > this.storedCommit) this.#writeState({ ...this.#stored, commit: index });
   }
 
   /** Writes the membership, in the transaction that makes the entry applied. */
@@ -192,6 +209,7 @@ export class RaftLog implements LogStorage {
     this.cache.clear();
     this.#lastRun = undefined;
     this.#spares = [];
+    this.#mark = undefined;
     this.#bytes = 0;
     this.#before = { index, term };
     this.#last = index;
@@ -283,10 +301,17 @@ export function storedMembers(sql: Sql): number[] {
 }
 
 /** Writes entries whose indexes have no rows yet. */
-export function writeEntries(sql: Sql, entries: readonly Entry[], spares: readonly number[] = []): void {
+export function writeEntries(
+  sql: Sql,
+  entries: readonly Entry[],
+  spares: readonly number[] = [],
+  mark?: LogMark,
+): void {
   const rows = entries.map((entry) => {
     const { index, term, type, data } = entry;
-    return [index, term, TYPES.indexOf(type), firstPart(data), entryChecksum(entry)];
+    const sum = entryChecksum(entry);
+    const marked = mark !== undefined && entry === entries.at(-1) ? encodeMark(index, sum, mark) : null;
+    return [index, term, TYPES.indexOf(type), firstPart(data), sum, marked];
   });
   insertEntries(sql, rows, spares);
   for (const { index, data } of entries) {

@@ -8,7 +8,7 @@ export interface SavedPoint extends ResumePoint {
   pairs: boolean;
 }
 
-/** Keeps a replica's resume point. It costs a leader one row after each burst of writes, and a follower one per term. */
+/** Keeps a replica's resume point. It costs a leader one row after a write of anything but leases and events, and a follower one per term. */
 export class ResumeStore {
   readonly #kv: Pick<SyncKvStorage, 'get' | 'put'>;
   #saved: string | undefined;
@@ -18,9 +18,9 @@ export class ResumeStore {
     this.#kv = kv;
   }
 
-  /** Only once, because a driver that has failed must not come back as the leader. */
-  take(): SavedPoint | undefined {
-    if (this.#isTaken) return undefined;
+  /** False from the second time on, because a driver that has failed must not come back as the leader. */
+  take(): SavedPoint | undefined | false {
+    if (this.#isTaken) return false;
     this.#isTaken = true;
     this.#saved = this.#kv.get<string>(KEY);
     return this.#saved === undefined ? undefined : (JSON.parse(this.#saved) as SavedPoint);

@@ -56,6 +56,8 @@ export class Stream {
   missed = 0;
   /** Set until the replica has started it. */
   starting: PromiseWithResolvers<void> | undefined = settledElsewhere();
+  /** A progress frame that the reader gets at its next heartbeat, unless a later frame comes first. */
+  progress: Uint8Array | undefined;
   readonly listener: StreamListener;
   readonly #connection: WatchConnection;
 
@@ -70,7 +72,21 @@ export class Stream {
 
   /** Lends the reader's request to the connection. Call it at each of that request's heartbeats. */
   heartbeat(): void {
+    this.deliverProgress();
     this.#connection.heartbeat(this);
+  }
+
+  deliverProgress(): void {
+    const frame = this.progress;
+    this.progress = undefined;
+    if (frame !== undefined) this.listener.received(frame);
+  }
+
+  /** As {@link StreamListener.position}, with the progress that the reader has yet to get. */
+  position(): WatchSpec | undefined {
+    const spec = this.listener.position();
+    const frame = this.progress && decodeFrame(this.progress);
+    return spec && frame?.type === 'progress' ? { ...spec, start: { type: 'after', revision: frame.revision } } : spec;
   }
 
   close(): void {
@@ -164,8 +180,13 @@ class WatchConnection implements SocketListener {
   received({ id, kind, body }: StreamRecord): void {
     this.#records++;
     if (kind === REPLY.resend) this.#sendStreams(true);
+    if (kind === REPLY.complete) {
+      for (const each of this.#streams.values()) if (each.id <= id) each.progress = body;
+      return;
+    }
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
+    if (kind === REPLY.frame) stream.progress = undefined;
     if (kind === REPLY.end) {
       const { status, revision } = decodeEnd(body);
       this.#fail(stream, new DialError(status, revision));
@@ -202,7 +223,7 @@ class WatchConnection implements SocketListener {
     stream.id = ++this.#lastId;
     this.#streams.set(stream.id, stream);
     if (this.#socket === undefined) return;
-    const spec = stream.listener.position();
+    const spec = stream.position();
     if (spec === undefined) this.#fail(stream, new DialError('unavailable'));
     else {
       this.send({ id: stream.id, kind: stream.starting ? REQUEST.open : REQUEST.resume, body: encodeSpec(spec) });
@@ -261,6 +282,7 @@ class WatchConnection implements SocketListener {
   }
 
   #fail(stream: Stream, error: unknown): void {
+    stream.deliverProgress();
     this.close(stream);
     if (stream.starting === undefined) stream.listener.lost();
     else stream.starting.reject(error);

@@ -154,8 +154,8 @@ function firstMajority(route: Route): Promise<Revision | undefined> {
  */
 export function idlePolicyRevision(route: Route): Promise<Revision | undefined> {
   const { members } = route;
-  const isIdle = ({ applied, lastIndex, voters, votersOutgoing }: Standing): boolean =>
-    applied === lastIndex &&
+  const isIdle = ({ applied, lastIndex, lacksOnlyBackgroundWrites, voters, votersOutgoing }: Standing): boolean =>
+    (applied === lastIndex || lacksOnlyBackgroundWrites === true) &&
     votersOutgoing.length === 0 &&
     voters.length === members.length &&
     voters.every((id) => members.includes(id));

@@ -1,9 +1,10 @@
 import { channelTo, type ReplicaLink } from '../../protocol/groups/address.ts';
 import type { Channel, Keep } from '../../protocol/wire/channel.ts';
 import { OPERATIONS, operationNamed, responseTo } from '../../protocol/wire/operations.ts';
+import { BurstDetector } from '../../util/burst-detector.ts';
 
-/** Calls that follow each other this closely are worth a socket. Leader election renews its lease every 2 s. */
-const BUSY_MS = 3_000;
+/** An open socket keeps the replica awake, which costs more than calls below this rate do. */
+const BUSY = { count: 12, ms: 3_000 };
 /** Every watch that opens confirms the policy. While this many plain calls do that, further ones wait for the socket. */
 const PLAIN_CONFIRMATIONS = 4;
 const CONFIRMATIONS = [OPERATIONS.policy.name, OPERATIONS.nearbyPolicy.name];
@@ -17,7 +18,8 @@ export class SharedLink implements ReplicaLink {
   readonly #channel: Channel;
   /** Passive lists come by the dozen. Those of one microtask share a call. */
   #batch: { bodies: Uint8Array[]; responses: Promise<readonly Uint8Array[]> } | undefined;
-  #busyUntil = 0;
+  readonly #calls = new BurstDetector(BUSY);
+  #runEndsAt = 0;
   /** Those of the current run of calls. A cancelled request never ends its own. */
   #confirmations = { count: 0 };
 
@@ -33,9 +35,12 @@ export class SharedLink implements ReplicaLink {
   call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const now = Date.now();
     const passive = operationNamed(operation)?.isPassive;
-    if (!passive && (now < this.#busyUntil || this.#channel.isOpen)) this.#channel.connect();
-    if (now >= this.#busyUntil) this.#confirmations = { count: 0 };
-    if (!passive) this.#busyUntil = now + BUSY_MS;
+    if (!passive) {
+      if (this.#calls.note(now)) this.#channel.connect();
+      else if (this.#channel.isOpen && this.#confirmations.count < PLAIN_CONFIRMATIONS) this.#channel.rest();
+    }
+    if (now >= this.#runEndsAt) this.#confirmations = { count: 0 };
+    if (!passive) this.#runEndsAt = now + BUSY.ms;
     if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
     if (CONFIRMATIONS.includes(operation)) return this.#confirm(operation, body, timeoutMs);
     return operation === OPERATIONS.passiveList.name

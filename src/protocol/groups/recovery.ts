@@ -20,6 +20,8 @@ export interface Standing extends Pick<Members, 'applied' | 'voters' | 'votersOu
   revision: Revision;
   /** Absent in 0.3.0 and earlier. */
   policyRevision?: Revision;
+  /** Whether the entries that it has not applied write only leases and events. Absent in 0.4.0 and earlier. */
+  lacksOnlyBackgroundWrites?: boolean;
 }
 
 /** Makes a replica the only voter of its group. It is rejected unless the replica's epoch is still `from`. */

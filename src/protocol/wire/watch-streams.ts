@@ -29,6 +29,8 @@ export const REPLY = {
   end: 1,
   /** The replica has hibernated, and needs the socket's streams again. The id is 0, which no stream has. */
   resend: 2,
+  /** A progress frame for all streams up to the id. It wakes none of their requests. */
+  complete: 3,
 } as const;
 
 export interface StreamRecord {

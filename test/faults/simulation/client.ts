@@ -55,6 +55,8 @@ export interface Plan {
   compacts: boolean;
   /** Whether several ask for each list at once, as informers that start together do. */
   crowds: boolean;
+  /** Whether half of the operations renew one lease, with pauses in which the group sleeps. */
+  isSparse: boolean;
   /** Clients that are not done yet. */
   working: number;
 }
@@ -86,6 +88,8 @@ const ACTIONS: Weighted<(client: SimulatedClient) => Promise<unknown>> = [
   ['compact', 0.3, (client) => client.compact()],
   ['watch is interrupted', 0.5, async (client) => client.interruptWatch()],
 ];
+
+const HEARTBEAT: (typeof ACTIONS)[number] = ['heartbeat', 1, (client) => client.heartbeat()];
 
 /** A user of an isolate, who does one thing after the other. */
 export class SimulatedClient {
@@ -119,7 +123,7 @@ export class SimulatedClient {
   /** Works until the plan is done. */
   start(): void {
     this.#plan.working++;
-    this.world.after(this.world.between(0, 50), this.actor(), () => {
+    this.world.after(this.world.between(0, this.#plan.isSparse ? this.#plan.pause : 50), this.actor(), () => {
       this.#work()
         .catch((error) => this.world.fail(error))
         .finally(() => {
@@ -131,7 +135,7 @@ export class SimulatedClient {
   async #work(): Promise<void> {
     const { world } = this;
     while (this.#record.begun < this.#plan.operations) {
-      const [name, , act] = draw(world.random, ACTIONS);
+      const [name, , act] = this.#plan.isSparse && world.chance(0.5) ? HEARTBEAT : draw(world.random, ACTIONS);
       if (world.now < this.#plan.quietUntil) await this.sleep(this.#plan.quietUntil - world.now);
       await act(this);
       world.count(`operation: ${name}`);
@@ -266,6 +270,12 @@ export class SimulatedClient {
       else await this.propose([{ type: 'absent', key }], [this.#write(key)]);
     };
     await Promise.all([one(), one(), one()]);
+  }
+
+  async heartbeat(): Promise<void> {
+    const key = `${LEASES}${Math.floor(this.world.random() * 3)}`;
+    if (this.#known.has(key)) await this.update({ type: this.world.pick(['leader', 'linearizable'] as const) }, key);
+    else await this.propose([], [this.#write(key)]);
   }
 
   /** Moves the policy revision; writes that were decided under an older one are refused. */

@@ -11,6 +11,7 @@
 // `storage` (run.ts) is one shard of 1, 3 or 5 replicas that never loses its quorum for good. observer.ts checks Raft's
 // safety properties at every step. history.ts checks linearizability, exactly-once writes, lists and watches at the
 // end, and controllers.ts the fence between generations. Cancelled requests are not modelled, except for watches.
+// Two seeds in seven have sparse traffic. They evict a replica at any moment at which it is idle, and lose alarms.
 //
 // `lifecycle` saves, restores, clones, moves, purges and recovers clusters of one or two shards, and fills their quota,
 // while any party crashes after any message. It runs the storage and management code, but not the API server, the

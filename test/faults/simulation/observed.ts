@@ -64,8 +64,8 @@ export class RaftLog extends RealRaftLog {
     this.#witness.opened(this);
   }
 
-  override append(entries: Parameters<RealRaftLog['append']>[0]): void {
-    super.append(entries);
+  override append(...[entries, mark]: Parameters<RealRaftLog['append']>): void {
+    super.append(entries, mark);
     this.#witness.appended(entries);
   }
 

@@ -16,7 +16,7 @@ const MAX_ALARM_TRIES = 6;
 const MAX_DEPTH = 8;
 const NEARBY = /^(near\w+|outcome)$/;
 
-/** `storage.kv` holds only statistics and hints, so a crash does not roll it back here. */
+/** `storage.kv`, as far as it is durable. A value is durable with the writes before it. */
 const keyValues = new WeakMap<Disk, Map<string, unknown>>();
 
 /** One life of the object's code. */
@@ -58,6 +58,8 @@ export interface Surroundings {
   sleepy(): boolean;
   /** Milliseconds by which an alarm comes late, one number for each time that it comes. */
   alarms(): number[];
+  /** Whether that may be never. The control loops are then notified without one. */
+  losesAlarms?: boolean;
 }
 
 /** The platform around one replica: its disk, its lives, its sockets and its alarm. */
@@ -233,16 +235,25 @@ export class ReplicaObject implements Server {
 
   /** Puts the code to sleep if it has been quiet for long enough; sockets stay open. */
   maybeSleep(): void {
-    const { life } = this;
     const { world } = this.#around;
-    const busy = life === undefined || life.timers > 0 || life.calls > 0 || this.disk.hasUnsynced;
-    if (busy) this.#quietSince = world.now;
-    else if (world.now - this.#quietSince >= SLEEPY_MS && this.#around.sleepy()) {
-      world.count('fault: evicted while quiet');
-      world.tell(() => `${this.name}: falls asleep with ${this.#sockets.length} sockets`);
-      this.#end(life);
-      this.#slept = true;
-    }
+    if (!this.#isIdle) this.#quietSince = world.now;
+    else if (world.now - this.#quietSince >= SLEEPY_MS && this.#around.sleepy()) this.evictIfIdle();
+  }
+
+  /** Cloudflare waits for 10 s, but nothing may depend on that. */
+  evictIfIdle(): void {
+    if (!this.#isIdle) return;
+    const { world } = this.#around;
+    world.count('fault: evicted while quiet');
+    if (this.#around.observer.driverOf(this)?.state.unflushed) world.count('fault: evicted before the write-back');
+    world.tell(() => `${this.name}: falls asleep with ${this.#sockets.length} sockets`);
+    this.#end(this.life!);
+    this.#slept = true;
+  }
+
+  get #isIdle(): boolean {
+    const { life } = this;
+    return life !== undefined && life.timers === 0 && life.calls === 0 && !this.disk.hasUnsynced;
   }
 
   #end(life: Life): void {
@@ -269,6 +280,7 @@ export class ReplicaObject implements Server {
       this.indexLost = false;
       life.replica = new Replica(this.#context(life) as never, this.#environment(life) as never);
       if (this.leads()) world.count('role: leader resumed');
+      if (this.leads() && this.#around.observer.driverOf(this)!.isInDoubt) world.count('role: leader resumed in doubt');
     } catch (error) {
       world.tell(() => `${this.name}: does not start: ${String(error)}`);
       if (this.life === life) this.#end(life);
@@ -323,11 +335,16 @@ export class ReplicaObject implements Server {
         return this.disk.exec(query, bindings, () => this.#beforeWrite(life));
       },
     };
-    const values = keyValues.get(this.disk) ?? new Map<string, unknown>();
-    keyValues.set(this.disk, values);
+    const durable = keyValues.get(this.disk) ?? new Map<string, unknown>();
+    keyValues.set(this.disk, durable);
+    const values = new Map(durable);
+    const put = (key: string, value: unknown): void => {
+      values.set(key, value);
+      if (life.alive) this.disk.note(() => void durable.set(key, value));
+    };
     const storage = {
       sql,
-      kv: { get: (key: string) => values.get(key), put: (key: string, value: unknown) => void values.set(key, value) },
+      kv: { get: (key: string) => values.get(key), put },
       transactionSync: <T>(write: () => T) => {
         alive();
         return this.disk.transaction(write);
@@ -346,6 +363,7 @@ export class ReplicaObject implements Server {
         this.disk.deleteAll();
         this.disk.note(() => {
           values.clear();
+          durable.clear();
           this.purged = true;
           world.count('storage: replica purged');
         });
@@ -387,7 +405,7 @@ export class ReplicaObject implements Server {
     };
     const loops = (name: string) => ({
       fetch: async (url: string) => {
-        if (life.depth > 1 && url.includes('/poke'))
+        if (life.depth > 1 && url.includes('/poke') && !(this.#around.losesAlarms && url.includes('poll=')))
           world.fail(new Violation('call depth: the control loops are called outside an alarm'));
         world.count('pokes of the control loops');
         return this.#around.controllers?.fetch(name, url) ?? { headers: { has: () => false } };
@@ -455,6 +473,7 @@ export class ReplicaObject implements Server {
     this.#alarmTimer = at;
     const delays = alarms();
     if (delays.length > 1) world.count('fault: alarm duplicated');
+    if (delays.length === 0) world.count('fault: alarm lost');
     for (const late of delays) {
       const wait = Math.max(0, at - (world.clock() - (world.current?.skew ?? 0) + this.skew));
       world.after(wait + late, undefined, () => this.#alarm(at, 0));

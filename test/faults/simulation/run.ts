@@ -91,9 +91,12 @@ class Simulation {
   readonly #adversary: Adversary;
   readonly #plan: Plan;
   readonly #controllers: Controllers;
+  /** The group sleeps between operations, is evicted as soon as it may be, and loses alarms. */
+  readonly #isSparse: boolean;
 
   constructor(world: World, { seed, operations, files }: Options) {
     this.#world = world;
+    this.#isSparse = seed % 7 === 4 || seed % 7 === 6;
     world.reported = (error) => {
       if (!(error instanceof Error)) {
         world.count('reports');
@@ -116,13 +119,15 @@ class Simulation {
     if (world.chance(0.5)) weather.interruption = world.pick([0.05, 0.25]);
     // Only a slow run lasts long enough for compaction, which row reuse and state transfers need.
     const pause = world.pick([1, 5, 30, 1_000]);
-    this.#plan = { operations, pause, quietUntil: 0, compacts: world.chance(0.3), crowds: seed % 5 === 0, working: 0 };
+    const [compacts, isSparse] = [world.chance(0.3), this.#isSparse];
+    this.#plan = { operations, pause, quietUntil: 0, compacts, crowds: seed % 5 === 0, isSparse, working: 0 };
     // Enough users that much is under way at once and shares messages, as with a busy server.
     const isolates = Array.from({ length: 2 + Math.floor(world.random() * 4) }, (_, at) => {
       return new Isolate(`isolate-${at}`, world, this.#network, this.#shard, seed % 8 === 1);
     });
     this.#isolates = this.#controllers.isolates = isolates;
     const clients = isolates.length * world.pick([4, 8, 12]);
+    if (isSparse) Object.assign(this.#plan, { operations: operations / 2, pause: clients * world.pick([400, 1_500]) });
     for (let at = 0; at < clients; at++) {
       const isolate = isolates[at % isolates.length]!;
       this.#clients.push(new SimulatedClient(at, world, isolate, this.record, this.#plan));
@@ -131,10 +136,11 @@ class Simulation {
     const faults = FAULT_NAMES.filter(() => world.chance(0.5));
     const [network, shard, operator] = [this.#network, this.#shard, this.#operator];
     const field = { world, network, shard, isolates, operator, controllers: this.#controllers };
-    this.#adversary = new Adversary(field, faults, world.pick([500, 1_500, 4_000, 10_000]));
+    this.#adversary = new Adversary(field, faults, world.pick([500, 1_500, 4_000, 10_000]) * (isSparse ? 4 : 1));
     this.#observer.changing = () => this.#burst();
     world.afterEvent = (actor) => {
       if (!(actor instanceof Life)) return;
+      if (isSparse && world.chance(0.3)) world.after(world.between(0, 50), undefined, () => actor.object.evictIfIdle());
       shard.founded ||= this.#observer.hasCommitted;
       try {
         this.#observer.check(actor.object);
@@ -164,7 +170,11 @@ class Simulation {
       config: configuration(world.pick([1, 1, 10, 60]), seed % 4 === 2),
       at: (name: string) => this.#shard.at(name),
       sleepy: () => sleepy,
-      alarms: () => (world.chance(0.3) ? [world.between(0, 500), world.between(0, 5_000)] : [world.between(0, 500)]),
+      losesAlarms: this.#isSparse,
+      alarms: () => {
+        if (this.#isSparse && world.chance(0.15)) return [];
+        return world.chance(0.3) ? [world.between(0, 500), world.between(0, 5_000)] : [world.between(0, 500)];
+      },
     };
     const fsync = world.pick([0.2, 1, 5, 20]);
     const shard = new Shard(`t${seed}`, founders, (name, id) => {

@@ -221,6 +221,38 @@ describe('nothing is lost or repeated', () => {
     expect([link.dials.length, link.messages - messages, link.barriers]).toEqual([1, 1, 20]);
   });
 
+  test.each([0, 15_000])('when history is dropped in its sleep, %i ms after a write for no watch', async (ms) => {
+    const link = new WatchLink();
+    const watches = await link.reading(20, { prefix: `${PODS}x/` });
+    const received = link.sockets[0]!.peer.received;
+    link.put('other/a');
+    link.hub.catchUp(link.time, true);
+    await pass(ms + 100);
+    expect(link.sockets[0]!.peer.received - received).toBeLessThanOrEqual(2);
+    link.hibernate();
+    link.compact();
+    expectSeen(watches, await write(link, 2, 10));
+  });
+
+  test('when the replica sleeps while a watch has no credit', async () => {
+    const link = new WatchLink();
+    const [watch] = await link.opened(1);
+    const names = Array.from({ length: 12 }, (_, i) => `x/${100 + i}`);
+    for (const name of names) {
+      link.put(name, {}, WATCH_WINDOW / 4);
+      await pass(100);
+    }
+    link.hub.catchUp(link.time, true);
+    await pass(15_000);
+    link.hibernate();
+    watch!.read();
+    await pass(1_000);
+    expectSeen(
+      [watch!],
+      names.map((name) => `added ${name}`),
+    );
+  });
+
   test('when a watch opens while the replica asks for the others', async () => {
     const link = new WatchLink();
     const [old] = await link.reading(1);

@@ -1,4 +1,4 @@
-/** Plain calls and handshakes are billed as requests, so steady traffic must need few of them at any pace. */
+/** Plain calls and handshakes are billed as requests, so busy traffic must need few of them. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { CallDepth } from '../../../durable-objects/replica/object/call-depth.ts';
 import { Peers } from '../../../durable-objects/replica/object/peers.ts';
@@ -62,7 +62,7 @@ async function repeat(call: () => Promise<Uint8Array>, gapsMs: number[], seconds
   }
 }
 
-it.each([[[40]], [[2_000]], [[2_990]], [[2_000, 3_000]]])(
+it.each([[[40]], [[250]], [[10, 10, 10, 900]]])(
   "an isolate's calls, %j ms apart, stay on sockets as those reach the end of their lives",
   async (gapsMs) => {
     await repeat(propose, gapsMs, 5);
@@ -75,21 +75,28 @@ it.each([[[40]], [[2_000]], [[2_990]], [[2_000, 3_000]]])(
   },
 );
 
-it('a socket whose successor does not open still ends in time, and calls go on without one', async () => {
-  vi.spyOn(console, 'error').mockImplementation(() => undefined);
-  await repeat(propose, [1_000], 5);
-  Object.assign(replica, { plainCalls: 0, refusesSockets: true });
-  await repeat(propose, [1_000], 20);
-  expect(replica.sockets.map(({ openedAt, closedAt }) => closedAt! - openedAt)).toEqual([20_000 - HANDSHAKE_MS]);
-  expect(replica.plainCalls).toBe(4);
+it('sparse calls close the socket, which would keep the replica awake', async () => {
+  await repeat(propose, [40], 1);
+  expect(replica.sockets).toHaveLength(1);
+  await repeat(propose, [700], 10);
+  expect(replica.sockets.map(({ closedAt }) => closedAt !== undefined)).toEqual([true]);
 });
 
-it('a follower keeps its socket to the leader between sparse reads, until it quiesces', async () => {
+it('a socket whose successor does not open still ends in time, and calls go on without one', async () => {
+  vi.spyOn(console, 'error').mockImplementation(() => undefined);
+  await repeat(propose, [200], 5);
+  Object.assign(replica, { plainCalls: 0, refusesSockets: true });
+  await repeat(propose, [200], 20);
+  expect(replica.sockets.map(({ openedAt, closedAt }) => closedAt! - openedAt)).toEqual([20_000 - HANDSHAKE_MS]);
+  expect(replica.plainCalls).toBe(14);
+});
+
+it('a replica dials a peer with its fourth frame, and keeps the socket until it quiesces', async () => {
   const env = { REPLICA: { getByName: () => ({ call: replica.call, fetch: replica.upgrade }) } };
   const identity = { tenant: 't', shard: 'main', id: 2, token: '', state: 'started' } as const;
   const peers = new Peers(env as never, identity, new CallDepth(vi.fn()), vi.fn(), vi.fn());
   await repeat(() => peers.post(1, BODY, 2_000), [6_000, 20_000], 120);
-  expect([replica.plainCalls, replica.sockets.length, peers.isConnected(1)]).toEqual([1, 1, true]);
+  expect([replica.plainCalls, replica.sockets.length, peers.isConnected(1)]).toEqual([4, 1, true]);
   peers.disconnect();
   await vi.advanceTimersByTimeAsync(0);
   expect([replica.sockets[0]!.closedAt, vi.getTimerCount()]).toEqual([Date.now(), 0]);

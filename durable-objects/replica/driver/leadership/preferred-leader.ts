@@ -2,8 +2,10 @@ import { backoff } from '../../../../src/util/delay.ts';
 import type { RawNode } from '../../../raft/node.ts';
 import type { RoundTrips } from './round-trips.ts';
 
-/** How long a preferred replica must keep up before it gets leadership. Less than a leader takes to quiesce. */
+/** How long a preferred replica must keep up before it gets leadership. */
 const PROBATION_MS = 2_000;
+/** A leader stays awake for a probation and this much longer, to hear the replica at its end. */
+const MARGIN_MS = 1_000;
 /** Each transfer doubles the probation up to this, so that an unstable replica cannot keep causing elections. */
 const MAX_PROBATION_MS = 300_000;
 /** Transfers longer ago than this no longer count. */
@@ -53,6 +55,17 @@ export class PreferredLeader {
     return ms === Infinity ? undefined : Math.max(1, ms);
   }
 
+  /** Until when the leader must not quiesce, so that a probation can end. */
+  get awakeUntil(): number {
+    return this.#probation === undefined
+      ? Number.NEGATIVE_INFINITY
+      : this.#probation.since + this.#probationMs + MARGIN_MS;
+  }
+
+  get #probationMs(): number {
+    return backoff(PROBATION_MS, this.#transfers, MAX_PROBATION_MS);
+  }
+
   /** Followers do not otherwise call each other. */
   shouldMeasure(now: number): boolean {
     if (now - this.#measuredAt < MEASURE_MS || !this.#followsSlowLeader) return false;
@@ -68,7 +81,7 @@ export class PreferredLeader {
     if (probation.id !== id) return false;
     probation.heardAt = now;
     if (now - this.#transferredAt > FORGET_MS) this.#transfers = 0;
-    if (now - probation.since < backoff(PROBATION_MS, this.#transfers, MAX_PROBATION_MS)) return false;
+    if (now - probation.since < this.#probationMs) return false;
     this.#probation = undefined;
     if (!this.#isReady(probation)) return false;
     this.#transfers++;

@@ -21,7 +21,12 @@ export interface Report {
   quorumMs?: number | undefined;
   /** Whether it stores the outcomes of a batch's riders. */
   riders?: true | undefined;
+  /** One of {@link SLEEP}. */
+  sleep?: number | undefined;
 }
+
+/** Whether a replica can quiesce by itself as a follower, and whether it allows that as leader. */
+export const SLEEP = { supported: 1, allowed: 2 } as const;
 
 /** Whether a replica knows the pair rules of the Raft core, and whether it applies them as leader. */
 export const PAIRS = { unsupported: 0, supported: 1, active: 2 } as const;
@@ -33,7 +38,7 @@ const KEPT = 64;
 
 /** Encodes a report. Later versions may only add to its end. */
 export function encodeReport(report: Report): Uint8Array {
-  const { level, checkpoint, confirmed, roundTripMs, paged, pinned, pairs, quorumMs, riders } = report;
+  const { level, checkpoint, confirmed, roundTripMs, paged, pinned, pairs, quorumMs, riders, sleep } = report;
   const writer = new Writer(48).varint(level);
   for (const { index, digest } of [checkpoint ?? NONE, confirmed ?? NONE]) writer.varint(index).varint(digest);
   return writer
@@ -43,6 +48,7 @@ export function encodeReport(report: Report): Uint8Array {
     .varint(pairs ?? PAIRS.unsupported)
     .varint(quorumMs ?? 0)
     .varint(riders ? 1 : 0)
+    .varint(sleep ?? 0)
     .finish();
 }
 
@@ -67,6 +73,7 @@ export function decodeReport(bytes: Uint8Array): Report {
     pairs,
     quorumMs,
     riders,
+    sleep: optional(),
     roundTripMs: roundTrip && roundTrip - 1,
   };
 }

@@ -115,9 +115,10 @@ export class ReadBarrier {
   }
 
   /** Call it after each `Ready`. Releases the reads that are confirmed and applied. */
-  settle({ readStates, droppedReads, softState }: Ready): void {
+  settle({ readStates, droppedReads, softState }: Ready, isReplay: boolean): void {
     const { node, log } = this.#core;
-    this.#current ||= node.leader !== 0 && log.term(node.commit) === node.term && node.applied === node.commit;
+    this.#current ||=
+      !isReplay && node.leader !== 0 && log.term(node.commit) === node.term && node.applied === node.commit;
     this.#reads.settle(readStates, droppedReads, this.#core.state().scalars.applied);
     if (softState !== undefined) this.#reads.rejectBeyond(node.commit);
     if (node.isLeader) return;

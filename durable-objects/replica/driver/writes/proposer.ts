@@ -19,7 +19,7 @@ import type { Pairing } from '../leadership/pairing.ts';
 import type { ReadBarrier } from '../reads/read-barrier.ts';
 import { Rejection } from '../rejection.ts';
 import { AwaitedOutcomes } from './awaited-outcomes.ts';
-import { HeldRenewals } from './held-renewals.ts';
+import { HeldWrites } from './held-writes.ts';
 import { isOutdated } from './preconditions.ts';
 import { inspectBatch, Proposals, type Waiter } from './proposals.ts';
 import { SharedEntries } from './shared-entries.ts';
@@ -33,6 +33,8 @@ export interface ProposerParts {
   /** The highest feature level that every member reads. */
   commonLevel(): number;
   allKnowRiders(): boolean;
+  /** Whether entries of an earlier instance are not applied yet. */
+  isInDoubt(): boolean;
   logTime(): number;
 }
 
@@ -59,7 +61,7 @@ export class Proposer {
   #isStopped = false;
   #gathered: Accepted[] = [];
   #gatheredBytes = 0;
-  readonly #held = new HeldRenewals<Accepted>();
+  readonly #held = new HeldWrites<Accepted>();
   readonly awaited: AwaitedOutcomes = new AwaitedOutcomes();
 
   constructor(core: Core, host: Pick<Host, 'group' | 'memory' | 'checkQuota'>, parts: ProposerParts) {
@@ -68,8 +70,9 @@ export class Proposer {
     this.#parts = parts;
   }
 
+  /** Held proposals need only their own timer. */
   get pending(): boolean {
-    return this.#size > 0;
+    return this.#size > this.#held.all.length;
   }
 
   get #size(): number {
@@ -144,7 +147,8 @@ export class Proposer {
   /** What was proposed here may still commit, through other replicas. */
   giveUp(): void {
     this.#proposals.giveUp();
-    for (const { reject } of [...this.#takeGathered(), ...this.#held.take()]) reject(new Rejection('notLeader'));
+    for (const { reject } of [...this.#takeGathered(), ...this.#held.take(this.#core.now())])
+      reject(new Rejection('notLeader'));
   }
 
   stop(): void {
@@ -196,29 +200,29 @@ export class Proposer {
   }
 
   #takeHeld(): Accepted[] {
-    const held = this.#held.take();
-    for (const renewal of held) this.#announce(renewal);
+    const held = this.#held.take(this.#core.now());
+    for (const each of held) this.#announce(each);
     return held;
   }
 
-  /** The proposals of each new entry. Held renewals follow if they are due, or if the last entry can carry them. */
+  /** The proposals of each new entry. Held writes follow if they are due, or if the last entry can carry them. */
   #divide(gathered: Accepted[], isDue: boolean, time: number): Accepted[][] {
     if (gathered.length + this.#held.all.length === 1 || !this.#canShare)
       return [...gathered, ...(isDue ? this.#takeHeld() : [])].map((each) => [each]);
     const shared = new SharedEntries<Accepted>(this.#core.state(), this.#proposals.effects(), time);
     for (const each of gathered) shared.add(each);
     if (isDue || shared.isOpen) {
-      const uncertain = this.#held.all.filter((renewal) => !shared.addIfCertain(renewal));
-      for (const renewal of uncertain) shared.add(renewal);
+      const uncertain = this.#held.all.filter((each) => !shared.addIfCertain(each));
+      for (const each of uncertain) shared.add(each);
       this.#takeHeld();
     }
     return shared.entries;
   }
 
-  /** A leader knows the effects of all unapplied entries once it has applied one of its own term. */
+  /** A leader knows the effects of all unapplied entries once it has applied one of its own term, and all that it inherited. */
   get #canShare(): boolean {
     const { node, log } = this.#core;
-    return log.term(node.applied) === node.term && this.#parts.allKnowRiders();
+    return log.term(node.applied) === node.term && !this.#parts.isInDoubt() && this.#parts.allKnowRiders();
   }
 
   #append(members: Accepted[], time: number, now: number): void {

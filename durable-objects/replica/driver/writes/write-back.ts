@@ -13,13 +13,15 @@ const SOON_MS = 100;
 /** These bound memory, the length of a flush and the replay after a restart. */
 const MAX_BYTES = 1 << 20;
 const MAX_ENTRIES = 512;
+/** What one waking may change, besides renewals, before it ends with a flush. A group that then stays idle replays little. */
+const SPARSE = { changes: 32, bytes: 256 << 10 };
 /** The bound while half of the isolate's budget is in use. */
 const PRESSED_BYTES = 64 << 10;
 
 /**
  * Writes applied changes to the state tables, then frees what compaction has made obsolete. The log is the durable copy, so
  * changes can wait: a key's `live` row and the scalars are billed once per flush. Under steady traffic they wait much
- * longer ({@link Deferral}). A replica never hibernates with any.
+ * longer ({@link Deferral}). Under sparse traffic a replica also sleeps with them, and its next instance replays them.
  */
 export class WriteBack {
   readonly #core: Core;
@@ -33,11 +35,13 @@ export class WriteBack {
   #freed: { compacted: number; logFloor: number } | undefined;
   /** The previous instance may have stopped while it was freeing space. */
   #neverRan = true;
+  /** Since the last flush or sleep, without renewals. */
+  #changed = { changes: 0, bytes: 0 };
 
-  constructor(core: Core, host: Pick<Host, 'memory' | 'freeBytes'>) {
+  constructor(core: Core, host: Pick<Host, 'memory' | 'unflushed' | 'freeBytes'>) {
     this.#core = core;
     this.#memory = host.memory;
-    this.#charged = host.memory.charge(0);
+    this.#charged = host.unflushed ?? host.memory.charge(0);
     this.#deferral = new Deferral(core, host);
     this.#freed = { ...core.state().scalars };
   }
@@ -60,7 +64,23 @@ export class WriteBack {
   }
 
   changed(changes: readonly Change[]): void {
-    for (const { version } of changes) if (isRenewal(version)) this.#deferral.renewed();
+    for (const { version } of changes) {
+      if (isRenewal(version)) this.#deferral.renewed();
+      else {
+        this.#changed.changes++;
+        this.#changed.bytes += version.record.length;
+      }
+    }
+  }
+
+  /** Call it after a start has applied the log. A long replay happens only once. */
+  replayed(): void {
+    if (this.#isFull()) this.flush();
+    this.slept();
+  }
+
+  slept(): void {
+    this.#changed = { changes: 0, bytes: 0 };
   }
 
   /** Call after each batch of entries: a replay or a large value must not pile up until the next append. */
@@ -87,6 +107,7 @@ export class WriteBack {
     const state = this.#core.state();
     this.#dueAt = undefined;
     this.#neverRan = false;
+    this.slept();
     state.pinned = transfer.pinned;
     const moreVersions = state.sweep();
     const { compacted, logFloor, applied } = state.scalars;
@@ -111,17 +132,24 @@ export class WriteBack {
 
   #delay(): number | undefined {
     const { unflushed, scalars } = this.#core.state();
-    if (this.#core.node.isQuiescent && (unflushed || this.#neverRan)) return 0;
-    if (this.#isDeferred()) return unflushed ? LATEST_MS : undefined;
+    const { isQuiescent } = this.#core.node;
+    if (isQuiescent && this.#isDueBeforeSleep()) return 0;
+    const latest = unflushed && !isQuiescent ? LATEST_MS : undefined;
+    if (this.#isDeferred()) return latest;
     const freed = this.#freed?.compacted === scalars.compacted && this.#freed.logFloor === scalars.logFloor;
-    if (!freed || this.#isFull()) return SOON_MS;
-    return unflushed ? LATEST_MS : undefined;
+    if (freed && !this.#isFull()) return latest;
+    return isQuiescent && unflushed ? 0 : SOON_MS;
+  }
+
+  #isDueBeforeSleep(): boolean {
+    if (!this.#core.state().unflushed) return this.#neverRan;
+    return this.#changed.changes >= SPARSE.changes || this.#changed.bytes >= SPARSE.bytes;
   }
 
   /** A shard whose whole history is compacted is idle, short of space, or has been told to drop its history. */
   #isDeferred(): boolean {
-    if (this.#freed === undefined || this.#core.node.isQuiescent || !keepsSpares(this.#core.state().scalars))
-      return false;
+    if (this.#freed === undefined || !keepsSpares(this.#core.state().scalars)) return false;
+    if (this.#core.node.isQuiescent && this.#isDueBeforeSleep()) return false;
     return this.#deferral.isAllowed(this.#freed.compacted);
   }
 

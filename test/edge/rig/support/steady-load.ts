@@ -15,10 +15,14 @@ export interface Workload {
   /** Each has a status update and an event every minute. */
   pods: number;
   watches: number;
+  /** The nodes have Node objects, and the built-in controllers watch over them. */
+  builtIn?: true;
 }
 
 /** kube-controller-manager, kube-scheduler and three nodes. */
 export const IDLE_CLUSTER: Workload = { controllers: 2, nodes: 3, pods: 0, watches: 75 };
+
+export const IDLE_BUILT_IN: Workload = { controllers: 0, nodes: 3, pods: 0, watches: 27, builtIn: true };
 
 export interface PerMinute {
   writes: number;
@@ -29,6 +33,8 @@ export interface PerMinute {
   rowsRead: number;
   /** Summed over all objects. */
   activeSeconds: number;
+  /** The replicas' part of the rows and of the active seconds. */
+  ofReplicas: { rowsWritten: number; activeSeconds: number };
   workerCpuMs: number;
   logBytes: number;
   /** The size of all replicas at the end. */
@@ -53,8 +59,9 @@ interface Discovery {
   }[];
 }
 
-const LEASES = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
+const leasesIn = (namespace: string): string => `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
 const DISCOVERY = { accept: 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList' };
+const READY = { conditions: [{ type: 'Ready', status: 'True' }] };
 /** An informer restarts its watch after 5 to 10 minutes. */
 const WATCH_SECONDS = 450;
 const MESSAGES_PER_REQUEST = 20;
@@ -73,9 +80,12 @@ class SteadyLoad implements AsyncDisposable {
     this.#rig = rig;
   }
 
-  async start({ controllers, nodes, pods, watches }: Workload): Promise<void> {
+  async start({ controllers, nodes, pods, watches, builtIn }: Workload): Promise<void> {
     for (let i = 0; i < controllers; i++) await this.#lease(`controller-${i}`, 2_000, i / controllers);
-    for (let i = 0; i < nodes; i++) await this.#lease(`node-${i}`, 10_000, i / nodes);
+    for (let i = 0; i < nodes; i++) {
+      if (builtIn) await this.#write('POST', '/api/v1/nodes', { ...named(`node-${i}`), status: READY });
+      await this.#lease(`node-${i}`, 10_000, i / nodes, builtIn && 'kube-node-lease');
+    }
     for (let i = 0; i < pods; i++) await this.#pod(`pod-${i}`, `node-${i % nodes}`, i / pods);
     const paths = await this.#collections();
     for (let i = 0; i < watches; i++) await this.#informer(paths[i % paths.length]!, (i + 1) / watches);
@@ -91,12 +101,12 @@ class SteadyLoad implements AsyncDisposable {
     await Promise.all(this.#clients);
   }
 
-  async #lease(name: string, ms: number, phase: number): Promise<void> {
-    let lease = await this.#write('POST', LEASES, named(name));
+  async #lease(name: string, ms: number, phase: number, namespace = 'default'): Promise<void> {
+    let lease = await this.#write('POST', leasesIn(namespace), named(name));
     this.#every(ms, phase, async () => {
       const renewTime = new Date().toISOString().replace('Z', '000Z');
       const spec = { holderIdentity: name, leaseDurationSeconds: 40, renewTime };
-      lease = await this.#write('PUT', `${LEASES}/${name}`, { ...lease, spec });
+      lease = await this.#write('PUT', `${leasesIn(namespace)}/${name}`, { ...lease, spec });
     });
   }
 
@@ -161,16 +171,19 @@ class SteadyLoad implements AsyncDisposable {
   }
 }
 
-/** The rows that the replicas write back when the traffic has stopped and the group quiesces. */
+/** The rows that the replicas write back once the traffic has stopped: at the latest, when the whole history is compacted. */
 async function writeBackRows(rig: Rig): Promise<number> {
   await rig.resetCounts();
-  while (!(await rig.replicaStatus(1)).quiescent) await sleep(500);
-  await sleep(SETTLE_MS);
-  return (await rig.usage()).rowsWritten;
+  for (let done = false; !done; await sleep(SETTLE_MS)) {
+    const { quiescent, scalars } = await rig.replicaStatus(1);
+    done = quiescent && scalars.compacted === scalars.revision;
+  }
+  const objects = Object.entries(await rig.objectUsage());
+  return objects.reduce((sum, [name, { rowsWritten }]) => sum + (name.includes('/main/') ? rowsWritten : 0), 0);
 }
 
 /**
- * Measures from one compaction to a later one. Steady traffic defers the write-back for longer than that, so one is forced
+ * Measures from one compaction to a later one. Steady traffic defers the write-back for longer than that, so one is awaited
  * at the end, and its rows are spread over the minutes that a deferral lasts at the measured rate.
  */
 export async function measureCost(workload: Workload, options: CostOptions): Promise<PerMinute> {
@@ -179,7 +192,11 @@ export async function measureCost(workload: Workload, options: CostOptions): Pro
   const rig = await startRig({
     legacyConfig: true,
     placement: { replicas, locations: DEFAULT_REGIONS.slice(0, replicas) },
-    settings: { compactionIntervalSeconds: historySeconds, eventTTLSeconds: historySeconds },
+    settings: {
+      compactionIntervalSeconds: historySeconds,
+      eventTTLSeconds: historySeconds,
+      ...(workload.builtIn && { workloadControllers: true }),
+    },
   });
   resources.defer(() => rig.stop());
   const load = resources.use(new SteadyLoad(rig));
@@ -195,7 +212,7 @@ export async function measureCost(workload: Workload, options: CostOptions): Pro
   const [startedAt, writesBefore, before] = [Date.now(), load.writes, await rig.replicaStatus(1)];
   await sleep(seconds * 1000);
   await compactionPast((await scalars()).compacted);
-  const usage = await rig.usage();
+  const [usage, objects] = [await rig.usage(), await rig.objectUsage()];
   load.check();
   const minutes = (Date.now() - startedAt) / 60_000;
   const writes = load.writes - writesBefore;
@@ -206,11 +223,18 @@ export async function measureCost(workload: Workload, options: CostOptions): Pro
   const entries = after.lastIndex - before.lastIndex;
   const bytes = (entries * after.logBytes) / (after.lastIndex - after.firstIndex + 1);
   const deferrals = Math.max(entries / DEFERRAL.entries, bytes / DEFERRAL.bytes, (minutes * 60_000) / DEFERRAL.ms);
+  const deferredRows = deferrals * (await writeBackRows(rig));
+  const ofReplicas = (count: 'rowsWritten' | 'activeMs'): number =>
+    Object.entries(objects).reduce((sum, [name, used]) => sum + (name.includes('/main/') ? used[count] : 0), 0);
   return {
+    ofReplicas: {
+      rowsWritten: (ofReplicas('rowsWritten') + deferredRows) / minutes,
+      activeSeconds: ofReplicas('activeMs') / 1000 / minutes,
+    },
     writes: writes / minutes,
     workerRequests: usage.workerRequests / minutes,
     billedRequests: (usage.objectRequests + usage.objectMessages / MESSAGES_PER_REQUEST) / minutes,
-    rowsWritten: (usage.rowsWritten + deferrals * (await writeBackRows(rig))) / minutes,
+    rowsWritten: (usage.rowsWritten + deferredRows) / minutes,
     rowsRead: usage.rowsRead / minutes,
     activeSeconds: usage.activeMs / 1000 / minutes,
     workerCpuMs: usage.workerCpuMs / minutes,

@@ -1,6 +1,12 @@
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { type Cursor, Hub, type HubSink } from '../../../../durable-objects/keyspace/watch.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import {
+  encodeCompact,
+  encodeEntry,
+  encodeProposal,
+  KIND,
+  proposalId,
+} from '../../../../src/protocol/storage/commands.ts';
 import {
   type Operation,
   PLAIN_META,
@@ -53,6 +59,12 @@ export class WatchedShard implements HubSink {
 
   delete(name: string): void {
     this.#apply({ type: 'delete', key: PODS + name });
+  }
+
+  /** Drops all history. */
+  compact(): void {
+    const { applied, revision } = this.state.scalars;
+    this.state.apply(applied + 1, encodeEntry(KIND.compact, this.time, encodeCompact(revision, 0)));
   }
 
   #apply(operation: Operation): void {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { elected } from './support/elected.ts';
 
 function quiescent() {
@@ -76,4 +76,67 @@ test('a leader whose disk was restored from a copy confirms nothing', () => {
   restart(1).readIndex(1, 0);
   settle();
   expect([reads.has(1), cluster.node(1).isLeader]).toEqual([false, false]);
+});
+
+describe('an entry that is a resume point', () => {
+  /** Replica 1 has stored one entry, and sent it. */
+  function marked() {
+    const group = elected();
+    const { cluster } = group;
+    cluster.node(1).quiesce();
+    group.settle();
+    const point = cluster.node(1).takeResumePoint();
+    cluster.crash(1);
+    cluster.start(1, point, { resumesAtEntries: () => true });
+    const index = group.propose();
+    const { mark } = cluster.take(1);
+    cluster.finish(1);
+    const restart = () => {
+      cluster.crash(1);
+      cluster.start(1, { term: 1, leader: 1, index, replicated: mark!.commit });
+    };
+    return { ...group, index, mark, restart };
+  }
+
+  test('keeps the next one from being sent before it is stored', () => {
+    const { cluster, mark, index, propose, settle } = marked();
+    expect(mark).toEqual({ commit: index - 1, resumes: true });
+    settle();
+    propose();
+    expect(cluster.take(1).messages.filter(({ type }) => type === 'append')).toEqual([]);
+  });
+
+  test('is not taken as committed, but sent again', () => {
+    const { cluster, index, restart, settle } = marked();
+    cluster.pick(() => true);
+    restart();
+    cluster.take(1);
+    cluster.finish(1);
+    expect(cluster.node(1).commit).toBe(index - 1);
+    settle();
+    expect([1, 2, 3].map((id) => cluster.node(id).commit)).toEqual([index, index, index]);
+  });
+
+  test('is covered by a read, because a follower may have committed it', () => {
+    const { cluster, index, restart, hop, reads } = marked();
+    hop();
+    expect(cluster.node(2).commit).toBe(index);
+    cluster.pick(() => true);
+    restart();
+    cluster.node(1).readIndex(1, 0);
+    for (let i = 0; i < 2; i++) hop(({ type }) => type.startsWith('heartbeat'));
+    expect(reads.get(1)?.index).toBe(index);
+  });
+});
+
+test('a follower marks an entry as committed only if its leader has stored it', () => {
+  const { cluster, propose, work } = elected();
+  const index = propose();
+  work(1);
+  const marks = [2, 3].map((id) => {
+    const sent = cluster.pick(({ to, type }) => to === id && (type === 'append' || id === 3));
+    for (const message of sent) cluster.node(id).step(message, 0);
+    return cluster.take(id).mark?.commit;
+  });
+  expect(marks).toEqual([index - 1, index]);
 });

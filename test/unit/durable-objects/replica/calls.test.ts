@@ -55,7 +55,7 @@ it.each([
     await expect(peers.post(2, EMPTY, 2_000)).rejects.toMatchObject({ [flag]: true });
     await vi.advanceTimersByTimeAsync(100);
   }
-  expect([stub.call.mock.calls.length, stub.fetch.mock.calls.length]).toEqual([sent, 1]);
+  expect([stub.call.mock.calls.length, stub.fetch.mock.calls.length]).toEqual([sent, 0]);
 });
 
 let link: Parameters<LoopNotifier['request']>[0];

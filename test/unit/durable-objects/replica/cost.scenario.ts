@@ -45,7 +45,7 @@ describe('space', { timeout: 120_000 }, () => {
   });
 
   it('is neither freed nor reused during a state transfer', async () => {
-    const group = await elected({ retention: SHORT });
+    const group = await elected({ retention: SHORT, freeBytes: () => 0 });
     group.driver(1).transfer.serve(4, encodeStateRequest({ stream: 0, from: START }));
     const oldest = () => firstRow(group.member(1).sql, 'SELECT min(revision) FROM versions')![0];
     await renew(group, [5], 55);
@@ -70,30 +70,31 @@ describe('space', { timeout: 120_000 }, () => {
 });
 
 describe('write-back', { timeout: 120_000 }, () => {
-  it('is replayed after a crash, and complete before hibernation', async () => {
+  it('is replayed after a crash, and after a sleep without a quorum', async () => {
     const group = await elected();
     await renew(group, [2], 10);
     for (const id of IDS) group.stop(id);
     for (const id of IDS) group.start(id);
-    expect([group.driver(1).replaying, group.keys(1)]).toEqual([true, []]);
+    expect([group.driver(1).replaying, group.keys(1)]).toEqual([true, ['/registry/leases/0']]);
     await group.driver(1).replay();
     expect([group.driver(1).replaying, group.driver(1).state.scalars.revision]).toEqual([false, 5]);
+    await group.put('/other');
     await group.pass(4_000);
     await group.until(() => group.leader?.asleep === true, 10_000);
     await asleep(group);
     group.stop(2);
     group.start(2);
-    expect([group.driver(2).replaying, group.driver(2).state.scalars.revision]).toEqual([false, 5]);
+    expect([group.driver(2).replaying, group.driver(2).state.scalars.revision]).toEqual([false, 6]);
   });
 
   it('charges the budget, and flushes early when that is short', async () => {
     const memory = new MemoryBudget(48 << 20);
     const group = await elected({ memory });
-    await group.put('/a', 300_000);
+    await group.put('/a', 200_000);
     await renew(group, [], 1);
-    expect(memory.usage.reserved).toBeGreaterThan(900_000);
+    expect(memory.usage.reserved).toBeGreaterThan(600_000);
     const other = memory.charge(30 << 20);
-    await renew(group, [], 1);
+    await renew(group, [1], 1);
     other.release();
     expect(memory.usage.reserved).toBeLessThan(10_000);
   });

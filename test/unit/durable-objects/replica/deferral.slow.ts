@@ -23,7 +23,7 @@ async function deferring(options: Parameters<typeof elected>[0] = {}): Promise<G
 describe('rows written per renewal and replica', { timeout: 240_000 }, () => {
   it.each([
     ['an idle cluster with default history', RETENTION, IDLE, HOUR + 100, 1.2],
-    ['one lease, with the group quiescent between renewals', RETENTION, [10], 450, 4.5],
+    ['one lease, with the group quiescent between renewals', RETENTION, [10], HOUR + 100, 1.3],
   ])('%s', async (_, retention, periods, seconds, bound) => {
     const group = await elected({ retention });
     await renew(group, periods, seconds);

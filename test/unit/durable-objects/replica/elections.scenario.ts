@@ -108,6 +108,7 @@ it('commits each write in one round trip while others are in flight', async () =
 
 it('backs off from a preferred replica that fails whenever it leads', async () => {
   const group = new DistantGroup(() => 20);
+  await group.load(5_000);
   let failures = 0;
   for (const end = group.now + 120_000; group.now < end; ) {
     await group.load(500);

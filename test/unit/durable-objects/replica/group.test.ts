@@ -55,6 +55,7 @@ describe('a group of mixed versions', () => {
     await write(group, 3);
     await group.pass(12_000);
     expect(levels(group)).toEqual([NEW.level, NEW.level, NEW.level]);
+    group.members.get(2)!.driver.state.flush();
     expect(() => group.start(2, OLD)).toThrow(RangeError);
     await write(group, 3);
     group.start(2, NEW);
@@ -134,7 +135,7 @@ describe('a follower asked to propose by a Worker that could not reach the leade
 
   it('passes the proposal on and answers as the leader does', async () => {
     const group = new Group(IDS);
-    await write(group, 1);
+    await group.keepAwake();
     const { leader, answer } = await forward(group, 0);
     await group.pass(50);
     expect(decodeResponse(await answer)).toMatchObject({ status: 'ok', leader });
@@ -144,7 +145,7 @@ describe('a follower asked to propose by a Worker that could not reach the leade
 
   it('says that the outcome is unknown when the leader does not answer it either', async () => {
     const group = new Group(IDS);
-    await write(group, 1);
+    await group.keepAwake();
     group.members.delete((await group.leader()).status().id);
     const follower = [...group.members.values()][0]!.driver;
     const answer = DRIVER_OPERATIONS.get('propose')!(follower, group.encode(putBatch('/k')), follower.leader);

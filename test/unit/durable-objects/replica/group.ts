@@ -87,6 +87,14 @@ export class Group {
       enough: () => undefined,
     });
     this.members.set(id, member as Member);
+    driver.applyCommitted();
+  }
+
+  /** Gives the leader enough reads to keep the group's timers running for 3 s. */
+  async keepAwake(): Promise<void> {
+    const { readBarrier } = await this.leader();
+    const reads = Array.from({ length: 16 }, () => readBarrier.readable({ type: 'linearizable' }, 0));
+    await Promise.all([...reads, this.pass(20)]);
   }
 
   /** Lets that many ms pass, firing every timer on the way. */

@@ -152,7 +152,7 @@ describe('an idle group', () => {
   it('has nothing pending once it is quiet: no timer, at no replica', async () => {
     const group = new Group([1, 2, 3]);
     await group.elect();
-    for (let n = 0; n < 20; n++) await group.put(`/registry/a/${n}`);
+    for (let n = 0; n < 60; n++) await group.put(`/registry/a/${n}`);
     await group.until(() => [1, 2, 3].every((id) => group.driver(id).asleep));
     expect([1, 2, 3].map((id) => group.member(id).timer)).toEqual([undefined, undefined, undefined]);
     expect([1, 2, 3].map((id) => group.driver(id).state.unflushed)).toEqual([false, false, false]);

@@ -34,6 +34,7 @@ it('one member with older code switches the rules off', async () => {
   expect([driver(1).pairing.pairsWith(2), driver(2).pairing.followsActive]).toEqual([true, true]);
   const report = driver(3).report.bind(driver(3));
   driver(3).report = () => ({ ...report(), pairs: PAIRS.unsupported });
+  await group.keepAwake();
   await group.pass(600);
   expect([driver(1).pairing.pairsWith(2), driver(2).pairing.followsActive]).toEqual([false, false]);
 });
@@ -133,4 +134,22 @@ it.each([undefined, true] as const)('replaced records are returned on request: %
   const conditional = await serve(1, 'proposeif', encodeConditional({ preconditions: [], proposal: write() }));
   for (const response of [atFollower, atLeader, conditional])
     expect(response).toMatchObject({ ok: true, previous: [returnsPrevious && { key: KEY }] });
+});
+
+it('the retry of a renewal that a resumed leader has in doubt is applied once', async () => {
+  const { group, driver, proposal } = await spreadGroup();
+  const renewal = proposal('/registry/leases/a/b');
+  await group.pass(4_000);
+  await Promise.all([driver(1).propose(renewal, 0), group.pass(100)]);
+  const { revision } = driver(1).state.scalars;
+  const slow = Promise.withResolvers<void>();
+  group.transit = () => slow.promise;
+  group.start(1);
+  expect([driver(1).isLeader, driver(1).isInDoubt]).toEqual([true, true]);
+  for (const id of [2, 3]) driver(1).heard(id, driver(id).report());
+  const outcomes = [proposal(KEY), renewal].map((each) => driver(1).propose(each, 0));
+  await group.pass(20);
+  slow.resolve();
+  await Promise.all([...outcomes, group.pass(100)]);
+  expect(driver(1).state.scalars.revision).toBe(revision + 1);
 });

@@ -32,6 +32,7 @@ function confirmsRead(frame: Uint8Array): boolean {
 it('does not confirm a read with a response from before a restart', async () => {
   const group = new Group([1, 2, 3]);
   await group.put('/registry/old');
+  await group.keepAwake();
   const { leader } = await group.leader();
   const follower = (leader % 3) + 1;
   const results: string[] = [];

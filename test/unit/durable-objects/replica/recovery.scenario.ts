@@ -114,7 +114,7 @@ describe('a restart', () => {
     const group = new Group([1]);
     await group.elect();
     for (let n = 0; n < 5; n++) await group.put(`/registry/a/${n}`);
-    await group.until(() => !group.driver(1).state.unflushed);
+    await group.until(() => group.driver(1).asleep);
     const { commit } = group.driver(1).status();
     group.stop(1);
     group.cut.add(1);

@@ -78,10 +78,35 @@ describe('lease renewals', () => {
   });
 });
 
+describe('events', () => {
+  const event = (group: Group, n: number) => group.leader!.propose(group.proposal(`/registry/events/a/${n}`), 0);
+
+  it('wait for a write that arrives later', async () => {
+    const group = await withLeases();
+    const { applied } = group.leader!.state.scalars;
+    const held = [event(group, 1), event(group, 2)];
+    await group.pass(500);
+    expect(group.leader!.status().lastIndex).toBe(applied);
+    await Promise.all([group.put('/other'), ...held]);
+    expect(group.leader!.state.scalars.applied).toBe(applied + 1);
+  });
+
+  it('of a writer that sends one after the other wait only once', async () => {
+    const group = await withLeases();
+    const [startedAt, { revision }] = [group.now, group.leader!.state.scalars];
+    for (let n = 1; n <= 20; n++) {
+      void event(group, n);
+      await group.until(() => group.leader!.state.scalars.revision === revision + n);
+    }
+    expect(group.now - startedAt).toBeLessThan(1_600);
+  });
+});
+
 describe('packed history', () => {
   async function packed(): Promise<Group> {
     const group = await withLeases();
     for (let i = 0; i < 5; i++) await renewAll(group);
+    for (const id of IDS) group.driver(id).state.flush();
     await asleep(group);
     return group;
   }

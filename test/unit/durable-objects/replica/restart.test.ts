@@ -36,6 +36,7 @@ it('a replica whose disk is full when it starts tries again until it can', async
     sql: { exec },
     transactionSync: (write: () => unknown) => write(),
     sync: async () => undefined,
+    getAlarm: async () => null,
     setAlarm: async () => undefined,
   };
   const platform = { id: { name: 't/main/1' }, storage, getWebSockets: () => [] };

@@ -135,16 +135,19 @@ it("a read at the leader does not wait for another's round", async () => {
   expect(await regions.roundTrips(second)).toBe(1);
 });
 
-it("reads at a follower keep the leader's connections open", async () => {
+it("many reads at a follower keep the leader's connections open", async () => {
   const { regions, ok } = await start();
   const isQuiescent = async () => {
     const response = await regions.objects.get(1)!.replica.call('status', new Uint8Array());
     return JSON.parse(new TextDecoder().decode(response.subarray(2))).quiescent;
   };
-  for (let i = 0; i < 10; i++) {
-    await run(ok(3, 'GET', MAPS).then(() => sleep(700)));
-    expect(await isQuiescent()).toBe(false);
+  await run(ok(1, 'POST', MAPS, { metadata: { name: 'a' } }).then(() => sleep(4_000)));
+  const states = [];
+  for (let i = 0; i < 40; i++) {
+    await run(ok(3, 'GET', MAPS).then(() => sleep(20)));
+    states.push(await isQuiescent());
   }
+  expect([states[5], states[39]]).toEqual([true, false]);
 });
 
 it('a follower that has been replaced leads to its successor', async () => {

@@ -87,6 +87,7 @@ describe('proposals that arrive together', () => {
   it('see the expiry of a record that is not applied yet', async () => {
     const { group, leader, proposal, create, start, together } = await started();
     await together([proposal([{ ...put('/brief'), ttlSeconds: 1 }])]);
+    await group.keepAwake();
     const { lastIndex } = leader.status();
     const slow = Promise.withResolvers<void>();
     group.transit = async () => (leader.status().lastIndex > lastIndex ? slow.promise : undefined);

@@ -63,12 +63,12 @@ export class Cluster {
     return [...this.replicas.values()].filter(({ node }) => node !== undefined).sort((a, b) => a.id - b.id);
   }
 
-  start(id: NodeId, resumeAt?: ResumePoint): void {
+  start(id: NodeId, resumeAt?: ResumePoint, more: Partial<Config> = {}): void {
     const replica = this.replica(id);
     const { storage } = replica;
     const random = this.#random(id);
     replica.node = new RawNode(
-      { ...this.#options, id, storage, applied: storage.applied, random, now: this.now },
+      { ...this.#options, ...more, id, storage, applied: storage.applied, random, now: this.now },
       resumeAt,
     );
   }

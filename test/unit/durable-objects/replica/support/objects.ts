@@ -25,6 +25,8 @@ export class StoredObject {
   readonly #create: () => Replica;
   #sql = emptySql();
   readonly #values = new Map<string, unknown>();
+  #puts = 0;
+  #alarmAt = 0;
   #replica: Replica | undefined;
   /** A crashed instance still has timers, but reaches neither its disk nor its peers. */
   #life = { over: false };
@@ -35,18 +37,26 @@ export class StoredObject {
 
   constructor(name: string, location: string | undefined, env: Bindings) {
     this.location = location;
+    // As on Cloudflare, an eviction leaves the isolate and its bindings.
+    let lasting: { life: { over: boolean }; bindings: Bindings } | undefined;
     this.#create = () => {
-      const life = { over: false };
+      const life = lasting?.life.over === false ? lasting.life : { over: false };
       this.#life = life;
       const ctx = { id: { name }, storage: this.#storage(life), getWebSockets: () => [], waitUntil: () => undefined };
       const getByName = (...args: [string]) => (life.over ? CRASHED : env.REPLICA!.getByName(...args));
-      return new Replica(ctx as never, { ...env, REPLICA: { getByName } as never });
+      if (lasting?.life !== life) lasting = { life, bindings: { ...env, REPLICA: { getByName } as never } };
+      return new Replica(ctx as never, lasting.bindings);
     };
   }
 
   get replica(): Replica {
     this.#replica ??= this.#create();
     return this.#replica;
+  }
+
+  /** Without alarms, and the usage that is stored once a minute. */
+  get rowsWritten(): number {
+    return this.#puts + Number(this.column('SELECT total_changes()')[0]);
   }
 
   get isPurged(): boolean {
@@ -98,12 +108,17 @@ export class StoredObject {
       },
       kv: {
         get: (key: string) => this.#values.get(key),
-        put: (key: string, value: unknown) => this.#values.set(key, value),
+        put: (key: string, value: unknown) => {
+          if (key !== 'usage') this.#puts++;
+          this.#values.set(key, value);
+        },
       },
       sync: async () => undefined,
       deleteAlarm,
+      getAlarm: async () => (this.alarm === undefined ? null : this.#alarmAt),
       setAlarm: async (at: number) => {
         if (life.over) return;
+        this.#alarmAt = at;
         clearTimeout(this.alarm);
         this.alarm = setTimeout(() => deleteAlarm().then(() => this.replica.alarm()), at - Date.now());
       },
