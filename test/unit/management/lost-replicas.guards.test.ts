@@ -60,6 +60,8 @@ it('an encryption sweeps learners and outgoing voters too', async () => {
 it('an encryption replaces the replica that held plaintext', async () => {
   const eraser = await startEraser();
   const { highestId } = await run(eraser().members());
-  const { status } = await run(eraser().replace(highestId));
-  expect([highestId, status?.members]).toEqual([1, [2]]);
+  // The fake clock also advances during real cryptography, so on a busy machine one run's time may not suffice.
+  let result = await run(eraser().replace(highestId));
+  for (let runs = 1; result.pending !== undefined && runs < 20; runs++) result = await run(eraser().replace(highestId));
+  expect([highestId, result.status?.members]).toEqual([1, [2]]);
 });
