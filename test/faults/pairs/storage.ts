@@ -120,6 +120,7 @@ export class Storage {
         put: (key: string, value: unknown) => disk.values.set(key, value),
       },
       sync: async () => undefined,
+      getAlarm: async () => disk.alarmAt ?? null,
       setAlarm: async (at: number) => this.#setAlarm(name, at),
       deleteAlarm: async () => this.#setAlarm(name, undefined),
       deleteAll: async () => void Object.assign(disk, { sql: emptySql(), values: new Map() }),

@@ -141,6 +141,8 @@ test.each([
 async function withFailingReads(ids: number[], result: string) {
   const { regions, call } = await start();
   await call(2, 'POST', MAPS, named('a'));
+  // Large enough that the replicas write their tables before they sleep.
+  await call(2, 'POST', MAPS, named('large', { data: { a: 'x'.repeat(300_000) } }));
   await run(sleep(20_000));
   for (const object of regions.objects.values()) object.crash();
   await call(1, 'GET', `${CORE}/secrets`);
