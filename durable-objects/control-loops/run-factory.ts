@@ -1,4 +1,5 @@
 import { ConnectionQueue } from '../../src/apiserver/outbound/connection-queue.ts';
+import { AdvisoryLocks } from '../../src/controllers/runtime/advisory-locks.ts';
 import { ControllerClient } from '../../src/controllers/runtime/client.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import { EventFilter } from '../../src/controllers/runtime/event-filter.ts';
@@ -28,6 +29,7 @@ export class RunFactory {
   readonly #peers = new ConnectionQueue(RESERVED_CONNECTIONS);
   readonly #slice = new Slice();
   readonly #eventFilter = new EventFilter();
+  readonly #locks = new AdvisoryLocks();
   readonly #viewStore: ViewStore;
   #store!: Store;
   #views!: ViewCache;
@@ -63,6 +65,7 @@ export class RunFactory {
       views: this.#views,
       placementHeldUntil: (payer) => (budget.limit === Infinity ? 0 : budget.hold(placementOf(payer))),
       eventFilter: this.#eventFilter,
+      locks: this.#locks,
       record: async (name, write) => (awaitsEvents ? write() : this.#events.add(name, write)),
     };
     const notes: RunOptions['notes'] = (onRead) =>

@@ -48,6 +48,7 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
   readonly headers: ClientHeaders;
   readonly isWrapped: ClientRequest['isWrapped'];
   readonly directBody: ClientRequest['directBody'];
+  readonly writeGate: ClientRequest['writeGate'];
   readonly #request: ClientRequest;
 
   constructor(request: ClientRequest, headers: ClientHeaders) {
@@ -56,6 +57,7 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
     this.headers = headers;
     this.isWrapped = request.isWrapped;
     this.directBody = request.directBody;
+    this.writeGate = request.writeGate;
     this.#request = request;
   }
 

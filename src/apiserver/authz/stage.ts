@@ -1,4 +1,4 @@
-import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
+import { type KeyspaceView, unauthenticatedBudget, wrap } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
 import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, INGRESS_STATE_PATH } from '../../machinery/meta/ingress.ts';
 import { forbiddenPath } from '../../machinery/status/status.ts';
@@ -11,6 +11,7 @@ import { policySizeCheck } from '../flowcontrol/limits/policy-size.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { Verdict } from '../policy/authorizer.ts';
 import { RequestPolicy } from '../policy/guard.ts';
+import type { ClientRequest } from '../request/client-request.ts';
 import { refuse } from '../request/stage.ts';
 import { isSignInPath, NAMESPACES_PATH } from '../tenants/sign-in.ts';
 import type { Deployment } from '../tenants/tenant.ts';
@@ -25,6 +26,15 @@ const readsInSteps = ({ verb, resource, subresource }: RequestInfo, user: UserIn
   subresource === ''
     ? verb === 'get' && resource !== '' && nodeOf(user) !== undefined
     : resource === 'serviceaccounts' && subresource === 'token';
+
+/** A write that another request sends has not released the lock of this one. */
+function throughGate(view: KeyspaceView, { writeGate }: ClientRequest): KeyspaceView {
+  if (writeGate === undefined) return view;
+  const { records, replicas } = view;
+  const propose: KeyspaceView['records']['propose'] = (batch, policyRevision) =>
+    writeGate(batch, policyRevision, (...sent) => records.propose(...sent)).finally(() => replicas.unlock());
+  return { ...view, records: wrap(records, { propose }) };
+}
 
 export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> = ({
   config,
@@ -50,7 +60,8 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
       obtainedWith: c.get('obtainedWith'),
       keep,
     };
-    c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
+    const keyspace = throughGate(c.get('keyspace'), c.req.raw);
+    c.set('policy', await RequestPolicy.open(c.get('tenant'), keyspace, chain, options));
     if (loopback) c.get('policy').pinFence(fenceOf(c.req.raw.headers), causesOf(c.req.raw.headers));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();

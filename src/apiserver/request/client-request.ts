@@ -1,4 +1,12 @@
+import type { Batch, Keyspace, ProposeResult, Revision } from '../../protocol/storage/keyspace.ts';
 import type { DirectBody } from './direct-body.ts';
+
+/** Gets each proposal of a request, and decides when it is sent, and with which others. */
+export type WriteGate = (
+  batch: Batch,
+  policyRevision: Revision | undefined,
+  propose: Keyspace['propose'],
+) => Promise<ProposeResult>;
 
 /** The headers of a request, as far as the API reads them. */
 export type ClientHeaders = Pick<Headers, 'get' | 'keys'> & Iterable<[string, string]>;
@@ -10,6 +18,8 @@ export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal'
   readonly headers: ClientHeaders;
   /** The whole body of a `DirectRequest`. */
   readonly directBody?: DirectBody | undefined;
+  /** Only a `DirectRequest` can have one. */
+  readonly writeGate?: WriteGate | undefined;
   /** Its upgrade to another protocol came inside a WebSocket. */
   readonly isWrapped?: true;
 }

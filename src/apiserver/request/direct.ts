@@ -2,7 +2,7 @@
  * The request and response of a call within the process. They pass the same stages as any other, but are plain objects:
  * the runtime's own classes, with their streams, cost more than most handlers do.
  */
-import type { ClientHeaders, ClientRequest } from './client-request.ts';
+import type { ClientHeaders, ClientRequest, WriteGate } from './client-request.ts';
 import { DirectBody } from './direct-body.ts';
 
 const decoder = new TextDecoder();
@@ -46,6 +46,7 @@ export class DirectRequest implements ClientRequest {
   readonly url: string;
   readonly headers: PlainHeaders;
   readonly directBody: DirectBody;
+  readonly writeGate: WriteGate | undefined;
   readonly signal: AbortSignal = new AbortController().signal;
   readonly cf = undefined;
 
@@ -54,7 +55,9 @@ export class DirectRequest implements ClientRequest {
     url: string,
     headers: Readonly<Record<string, string>>,
     body: DirectBody = DirectBody.EMPTY,
+    writeGate?: WriteGate,
   ) {
+    this.writeGate = writeGate;
     [this.method, this.url, this.headers, this.directBody] = [method, url, new PlainHeaders(headers), body];
   }
 

@@ -7,6 +7,8 @@ import { backoff } from '../../util/delay.ts';
 type Queue = Controller | WorkItem['loop'];
 
 const FIRST_DELAY_MS = 250;
+/** Pods are often rejected for a service account that comes later in the same manifest. Upstream begins at 5 ms. */
+const FIRST_DELAYS_MS: Partial<Record<Queue, number>> = { replicaset: FIRST_DELAY_MS / 4 };
 /** client-go's default ceiling. It is also the interval at which a cluster that cannot settle wakes up. */
 const RARE_MS = 1_000_000;
 /** For this long a failing item wakes a hibernating cluster as often as upstream would retry it. */
@@ -38,7 +40,7 @@ export interface Retry {
 /** `tries` counts from 1. An item that `waits` is woken by writes, so its timer is only a backstop. */
 export function retryOf(loop: Queue, tries: number, waits: boolean, now: number): Retry {
   const ceiling = CEILINGS_MS[loop] ?? RARE_MS;
-  const doubled = backoff(FIRST_DELAY_MS, tries - 1);
+  const doubled = Math.ceil(backoff(FIRST_DELAYS_MS[loop] ?? FIRST_DELAY_MS, tries - 1));
   const isPatient = !waits && ceiling < RARE_MS && tries * ceiling <= PATIENCE_MS;
   const delay = isPatient ? Math.min(doubled, ceiling) : doubled;
   // Rare retries share their times, so that many stuck items wake the cluster no more often than one.

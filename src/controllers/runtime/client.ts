@@ -1,4 +1,5 @@
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
+import type { WriteGate } from '../../apiserver/request/client-request.ts';
 import { hasFinalizer, isDeleting, protectionIsDue } from '../../apiserver/resources/controlled.ts';
 import { collectionPrefix, keyOf } from '../../apiserver/resources/keys.ts';
 import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
@@ -81,6 +82,11 @@ export class ControllerClient {
 
   get notes(): Notes {
     return this.connection.run.notes;
+  }
+
+  /** This client, with {@link ApiClient.through} for its API calls. */
+  through(gate: WriteGate): ControllerClient {
+    return Object.create(this, { api: { value: this.api.through(gate) } });
   }
 
   /** See `RunReads.requireConfirmed`. */

@@ -3,6 +3,7 @@ import type { Config } from '../../apiserver/config/index.ts';
 import type { LoopMetrics } from '../../apiserver/metrics/loop-metrics.ts';
 import type { Outbound } from '../../apiserver/outbound/index.ts';
 import { DELETE_CURSOR } from '../../apiserver/registry/delete/cursor.ts';
+import type { WriteGate } from '../../apiserver/request/client-request.ts';
 import { DirectRequest, DirectResponse, type ServerRequest } from '../../apiserver/request/direct.ts';
 import { DirectBody } from '../../apiserver/request/direct-body.ts';
 import type { LoopHealth } from '../../apiserver/tenants/conditions.ts';
@@ -112,6 +113,7 @@ type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepM
 export class ApiClient {
   readonly #connection: ApiAccess;
   readonly #identity: Record<string, string>;
+  #gate: WriteGate | undefined;
 
   constructor(connection: ApiAccess, { agent, user }: Caller = {}) {
     this.#connection = connection;
@@ -123,8 +125,16 @@ export class ApiClient {
 
   /** A client whose writes fail with a conflict if one of these records has changed; see {@link CAUSES_HEADER}. */
   conditionalOn(causes: [key: string, revision: Revision][]): ApiClient {
+    const client = this.through(this.#gate);
+    client.#identity[CAUSES_HEADER] = JSON.stringify(causes);
+    return client;
+  }
+
+  /** A client whose proposals pass this gate, if the server is in this isolate. */
+  through(gate: WriteGate | undefined): ApiClient {
     const client = new ApiClient(this.#connection);
-    Object.assign(client.#identity, this.#identity, { [CAUSES_HEADER]: JSON.stringify(causes) });
+    Object.assign(client.#identity, this.#identity);
+    client.#gate = gate;
     return client;
   }
 
@@ -139,7 +149,7 @@ export class ApiClient {
     const body = object && DirectBody.of(object);
     const type = body && { 'Content-Type': 'application/json', 'Content-Length': String(body.bytes.length) };
     const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
-    const response = await api(new DirectRequest(method, `https://loopback${path}`, headers, body));
+    const response = await api(new DirectRequest(method, `https://loopback${path}`, headers, body, this.#gate));
     if (response.ok) return response;
     throw await errorOfResponse(method, response);
   }

@@ -1,3 +1,4 @@
+import type { AdvisoryLocks } from './advisory-locks.ts';
 import type { LoopConnection } from './connection.ts';
 import type { EventFilter } from './event-filter.ts';
 import type { Notes } from './notes.ts';
@@ -22,6 +23,7 @@ export interface Run {
   store: Store;
   views: ViewCache;
   eventFilter: EventFilter;
+  locks: AdvisoryLocks;
   /** 0 if the workload can pay for placing a pod, or else when to ask again. */
   placementHeldUntil(payer: PodOwner): number;
   /** Writes an event, usually after this has returned. `write` must not reject. */

@@ -8,6 +8,7 @@ import { isRejection } from '../runtime/api-error.ts';
 import { type Cause, type ControllerClient, core } from '../runtime/client.ts';
 import { pathOf } from '../runtime/connection.ts';
 import { type EventText, inform } from '../runtime/events.ts';
+import type { JointCommit, Send } from '../runtime/joint-commit.ts';
 import { attemptAll, type Rejected } from '../runtime/write.ts';
 import { controllerReference } from './adoption.ts';
 import { resourceOf, type SlowStart, slowStart, specGuard } from './writes.ts';
@@ -94,21 +95,38 @@ export function tooManyPods(
   if (existing < MAX_PODS || (connection.config.limits?.controllerWritesPerHour ?? Infinity) === Infinity)
     return undefined;
   const cause = `the built-in controllers create no more pods for a workload that has ${MAX_PODS}`;
-  return { component, reason: 'FailedCreate', message: `Error creating: ${cause}`, cause };
+  return podFailure(component, 'create', cause);
+}
+
+const FAILED = {
+  create: { reason: 'FailedCreate', prefix: 'Error creating' },
+  delete: { reason: 'FailedDelete', prefix: 'Error deleting' },
+} as const;
+
+export function podFailure(component: string, verb: keyof typeof FAILED, cause: string): Failure {
+  const { reason, prefix } = FAILED[verb];
+  return { component, reason, message: `${prefix}: ${cause}`, cause };
 }
 
 function failureOf(
   rejected: readonly Rejected<KubeObject>[],
   component: string,
-  reason: string,
-  prefix: string,
+  verb: keyof typeof FAILED,
 ): Failure | undefined {
   if (rejected.length === 0) return undefined;
   const cause = rejected.find(({ error }) => isRejection(error))?.error.message;
   // A lost race or throttling says nothing about the workload.
   if (cause === undefined) throw rejected[0]!.error;
-  return { component, reason, message: `${prefix}: ${cause}`, cause, pods: rejected.map(({ item }) => item) };
+  return { ...podFailure(component, verb, cause), pods: rejected.map(({ item }) => item) };
 }
+
+/** With a `commit`, a write counts as made once it is admitted, and a later error is the commit's. */
+interface Joint {
+  commit?: JointCommit;
+}
+
+const write = (cluster: ControllerClient, { commit }: Joint, send: Send): Promise<unknown> =>
+  commit === undefined ? send(cluster) : commit.add(send);
 
 /**
  * Creates up to {@link BURST} pods, in a {@link slowStart}. A terminating namespace is no failure. Throws a
@@ -119,19 +137,21 @@ export async function createPods(
   owner: KubeObject,
   component: string,
   wanted: readonly KubeObject[],
-  start?: SlowStart,
+  options: SlowStart & Joint = {},
 ): Promise<Failure | undefined> {
   const guard = specGuard(cluster, owner);
+  const path = pathOf(pods, owner.metadata.namespace!);
   const create = async (pod: KubeObject, i: number): Promise<void> => {
     await guard();
-    const path = pathOf(pods, owner.metadata.namespace!);
-    if (i >= EVENTS_PER_RUN) return cluster.api.write('POST', path, pod);
-    const { metadata } = await cluster.api.create(path, pod);
-    await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
+    await write(cluster, options, async ({ api }) => {
+      if (i >= EVENTS_PER_RUN) return api.write('POST', path, pod);
+      const { metadata } = await api.create(path, pod);
+      await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
+    });
   };
-  const rejected = await slowStart(wanted.slice(0, BURST), create, start);
+  const rejected = await slowStart(wanted.slice(0, BURST), create, options);
   if (rejected.some(({ error }) => error.kind === 'terminating')) return undefined;
-  return failureOf(rejected, component, 'FailedCreate', 'Error creating');
+  return failureOf(rejected, component, 'create');
 }
 
 /**
@@ -143,17 +163,19 @@ export async function deletePods(
   owner: KubeObject,
   component: string,
   surplus: readonly KubeObject[],
-  survivors: readonly KubeObject[] = [],
+  { survivors = [], ...options }: { survivors?: readonly KubeObject[] } & Joint = {},
 ): Promise<Failure | undefined> {
   if (surplus.length === 0) return undefined;
   const guard = specGuard(cluster, owner);
   const causes: Cause[] = [[resourceOf(owner), owner], ...survivors.map((pod): Cause => [pods, pod])];
   const remove = async (pod: KubeObject, i: number): Promise<void> => {
     await guard();
-    await cluster.delete(pods, pod, {}, [...causes, [pods, pod]]);
-    const message = `Deleted pod: ${pod.metadata.name}`;
-    if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
+    await write(cluster, options, async (client) => {
+      await client.delete(pods, pod, {}, [...causes, [pods, pod]]);
+      const message = `Deleted pod: ${pod.metadata.name}`;
+      if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
+    });
   };
   const rejected = await attemptAll(surplus.slice(0, BURST), remove, { maxPending: burstOf(owner) });
-  return failureOf(rejected, component, 'FailedDelete', 'Error deleting');
+  return failureOf(rejected, component, 'delete');
 }

@@ -1,14 +1,17 @@
 /** What a ReplicaSet's or ReplicationController's runs keep of its pods, so that each costs only what has changed. */
 import { controllerOf, isReady, nodeNameOf } from '../../apiserver/resources/controlled.ts';
+import { collectionPrefix, keyOf } from '../../apiserver/resources/keys.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
+import type { Operation } from '../../protocol/storage/keyspace.ts';
 import { increase } from '../../util/counts.ts';
 import type { ControllerClient } from '../runtime/client.ts';
 import { keptState } from '../runtime/kept-state.ts';
 import { readView, ViewCursor } from '../runtime/views.ts';
-import { Claimant, Dependents } from './adoption.ts';
+import { Claimant, Dependents, selectorOf } from './adoption.ts';
 import { DeletionOrder } from './deletion-order.ts';
 import { availableAt, isActive, isTerminating, pods, slimPod } from './pods.ts';
 import { resourceOf } from './writes.ts';
@@ -78,6 +81,38 @@ export class Replicas {
       else next = Math.min(next, replica.availableAt);
     return { available: this.#timed - this.#waiting.size, next };
   }
+}
+
+/** What a set's status counts. */
+export type Counts = Pick<Replicas, 'active' | 'ready' | 'fullyLabeled' | 'terminating'> & { available: number };
+
+/** The counts once these operations have committed, which create pods or delete some of the `surplus`. */
+export function countsAfter(
+  set: KubeObject,
+  own: Replicas,
+  surplus: readonly KubeObject[],
+  operations: ReadonlyMap<string, Operation>,
+  now: number,
+): Counts {
+  const { namespace = '', uid } = set.metadata;
+  const before = new Map(surplus.map((pod) => [keyOf(pods, namespace, pod.metadata.name!), pod]));
+  const [added, removed] = [new Replicas(false), new Replicas(false)];
+  for (const [key, operation] of operations) {
+    if (!key.startsWith(collectionPrefix(pods, namespace, []))) continue;
+    const old = before.get(key);
+    if (old) removed.count(replicaOf(set, old), 1);
+    const pod = operation.type === 'put' && decodeStored({ ...operation, createRevision: 0, modRevision: 0 });
+    if (pod && controllerOf(pod)?.uid === uid && matchesLabelSelector(selectorOf(set), pod.metadata.labels ?? {}))
+      added.count(replicaOf(set, pod), 1);
+  }
+  const total = (count: (replicas: Replicas) => number): number => count(own) + count(added) - count(removed);
+  return {
+    active: total(({ active }) => active),
+    ready: total(({ ready }) => ready),
+    fullyLabeled: total(({ fullyLabeled }) => fullyLabeled),
+    terminating: total(({ terminating }) => terminating),
+    available: total((replicas) => replicas.availability(now).available),
+  };
 }
 
 class OwnPods {

@@ -41,11 +41,20 @@ export interface Observed {
   now: Date;
 }
 
+export interface Update {
+  from: SetSummary;
+  to: SetSummary;
+}
+
 /** `create` comes first. Each update of a set builds on the one before it; those of different sets are independent. */
 export interface Plan {
   create?: KubeObject | undefined;
-  updates: { from: SetSummary; to: SetSummary }[];
+  updates: Update[];
+  /** Gives the current set the room that `updates` make, so it requires all of them. */
+  refill?: Update | undefined;
   status: JsonObject;
+  /** Whether the counts in the status are about to change, because a set has yet to act on its size. */
+  isTransient: boolean;
   revision: string | undefined;
   deletes: SetSummary[];
   /** When to look again, even if nothing is written. */
@@ -60,22 +69,27 @@ export function awaitsOldPods(deployment: KubeObject, { current }: Sets): boolea
 
 /** The sets as they are after the updates so far. */
 class Draft {
-  readonly updates: Plan['updates'] = [];
+  readonly updates: Update[] = [];
   readonly #limits: Limits;
   readonly #before: Sets;
   readonly #byName: Map<string, SetSummary>;
-  created: SetSummary | undefined;
+  #current: string | undefined;
 
   constructor(sets: Sets, limits: Limits) {
     this.#before = sets;
     this.#byName = new Map(allOf(sets).map((set) => [set.name, set]));
     this.#limits = limits;
+    this.#current = sets.current?.name;
   }
 
   get sets(): Sets {
-    const { current, old } = this.#before;
-    const latest = ({ name }: SetSummary): SetSummary => this.#byName.get(name)!;
-    return { current: current ? latest(current) : this.created, old: old.map(latest) };
+    const current = this.#current === undefined ? undefined : this.#byName.get(this.#current);
+    return { current, old: this.#before.old.map(({ name }) => this.#byName.get(name)!) };
+  }
+
+  create(current: SetSummary): void {
+    this.#current = current.name;
+    this.#byName.set(current.name, current);
   }
 
   update(name: string, change: (set: SetSummary) => Partial<SetSummary>): void {
@@ -103,23 +117,28 @@ class Draft {
   }
 }
 
-/** Takes one step towards the template. Returns a ReplicaSet to create. */
-function rollOut({ deployment, hasOldPods }: Observed, limits: Limits, draft: Draft): KubeObject | undefined {
+/** Takes the steps towards the template that need no pod to change. */
+function rollOut({ deployment, hasOldPods }: Observed, limits: Limits, draft: Draft): Pick<Plan, 'create' | 'refill'> {
   const { current, old } = draft.sets;
   if (!limits.isRolling) {
     const mayHavePods = (set: SetSummary): boolean => !set.isObserved || int(set.status.replicas) > 0;
-    if (draft.resize(toZero(old)) || hasOldPods || old.some(mayHavePods)) return undefined;
+    if (draft.resize(toZero(old)) || hasOldPods || old.some(mayHavePods)) return {};
   }
   const replicas = scaleUp(limits, current?.replicas ?? 0, old);
-  if (current === undefined) {
-    const annotations = currentAnnotations(deployment, sizeAnnotations(limits), old);
-    const create = newReplicaSet(deployment, replicas, annotations);
-    draft.created = summarize(deployment, create);
-    draft.resize(scaleDown(limits, draft.created, old));
-    return create;
+  if (current !== undefined && replicas !== current.replicas) {
+    draft.resize([{ set: current, replicas }]);
+    return {};
   }
-  draft.resize(replicas === current.replicas ? scaleDown(limits, current, old) : [{ set: current, replicas }]);
-  return undefined;
+  const create =
+    current === undefined
+      ? newReplicaSet(deployment, replicas, currentAnnotations(deployment, sizeAnnotations(limits), old))
+      : undefined;
+  if (create !== undefined) draft.create(summarize(deployment, create));
+  const set = draft.sets.current!;
+  if (!draft.resize(scaleDown(limits, set, old))) return { create };
+  const refilled = scaleUp(limits, replicas, draft.sets.old);
+  const isRefilled = refilled !== replicas && draft.resize([{ set, replicas: refilled }]);
+  return { create, refill: isRefilled ? draft.updates.pop() : undefined };
 }
 
 export function plan(observed: Observed): Plan {
@@ -135,6 +154,7 @@ export function plan(observed: Observed): Plan {
   const finish = (more: Partial<Plan> = {}): Plan => ({
     updates: draft.updates,
     status: withCounts(deployment, before, draft.sets, observed),
+    isTransient: draft.updates.length > 0 || allOf(sets).some(({ isObserved }) => !isObserved),
     revision: draft.sets.current?.annotations[REVISION],
     deletes: [],
     due: Infinity,
@@ -147,12 +167,12 @@ export function plan(observed: Observed): Plan {
     return finish({ deletes: expiredSets(deployment, draft.sets.old) });
   }
   if (wasScaled(limits, sets) && resized()) return finish();
-  const create = rollOut(observed, limits, draft);
+  const { create, refill } = rollOut(observed, limits, draft);
   const message = `Created new replica set "${create?.metadata.name}"`;
   const started = create
     ? withProgress(deployment, before, { status: 'True', reason: 'NewReplicaSetCreated', message }, now)
     : before;
   const status = withRollout(deployment, withCounts(deployment, started, draft.sets, observed), draft.sets, now);
   const deletes = isComplete(deployment, status) ? expiredSets(deployment, draft.sets.old) : [];
-  return finish({ create, status, deletes, due: deadlineOf(deployment, status) });
+  return finish({ create, refill, status, deletes, due: deadlineOf(deployment, status) });
 }
