@@ -1,6 +1,6 @@
 /** Rows per write with default history and event lifetime, which take hours to settle: one replica on a simulated clock. */
 
-import { firstRow } from '../../durable-objects/replica/sql/sql.ts';
+import { firstRow, type Sql } from '../../durable-objects/replica/sql/sql.ts';
 import type { Condition } from '../../src/protocol/storage/keyspace.ts';
 import { alignedLifetime } from '../../src/protocol/storage/lifetime.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
@@ -18,11 +18,39 @@ export interface SimulatedOptions {
   seconds?: number;
 }
 
-/** Each client writes at its own random times. */
+const CHANGED_TABLE = /^(?:INSERT|UPDATE|DELETE)(?: OR \w+)?(?: INTO| FROM)? (\w+)/;
+
+/** Counts the rows that each table writes from now on. No table has a separate index that these writes reach. */
+function countRows(sql: Sql): Map<string, number> {
+  const rows = new Map<string, number>();
+  const plain: Sql = { exec: sql.exec.bind(sql) };
+  const total = (): number => Number(firstRow(plain, 'SELECT total_changes()')![0]);
+  let counted = total();
+  sql.exec = (query, ...bindings) => {
+    const result = plain.exec(query, ...bindings);
+    const table = CHANGED_TABLE.exec(query)?.[1];
+    if (table === undefined) return result;
+    const before = counted;
+    counted = total();
+    if (counted > before) rows.set(table, (rows.get(table) ?? 0) + counted - before);
+    return result;
+  };
+  return rows;
+}
+
 export async function simulatedRowsPerWrite(
+  workload: Omit<Workload, 'watches'>,
+  options?: SimulatedOptions,
+): Promise<number> {
+  const byTable = await simulatedRowsByTable(workload, options);
+  return Object.values(byTable).reduce((sum, rows) => sum + rows, 0);
+}
+
+/** Rows per write, largest first. Each client writes at its own random times. */
+export async function simulatedRowsByTable(
   { controllers, nodes, pods }: Omit<Workload, 'watches'>,
   { seconds = 2 * HOUR }: SimulatedOptions = {},
-): Promise<number> {
+): Promise<Record<string, number>> {
   const group = new Group([1], { memory: new MemoryBudget(48 << 20) });
   const leader = await group.elect();
   const random = seededRandom(1);
@@ -58,9 +86,9 @@ export async function simulatedRowsPerWrite(
       group.now += STEP_MS;
     }
   };
-  const rows = (): number => Number(firstRow(group.member(1).sql, 'SELECT total_changes()')![0]);
   await run();
-  const before = { rows: rows(), writes };
+  const [rows, before] = [countRows(group.member(1).sql), writes];
   await run();
-  return (rows() - before.rows) / (writes - before.writes);
+  const largestFirst = [...rows].sort(([, a], [, b]) => b - a);
+  return Object.fromEntries(largestFirst.map(([table, count]) => [table, count / (writes - before)]));
 }
