@@ -98,6 +98,8 @@ export interface WorkRow {
 export interface Expiry {
   at: number;
   key: string;
+  /** Present if the store needs it to continue after this one. */
+  revision?: Revision;
 }
 
 /** What a flush writes, all in one transaction. */
@@ -158,7 +160,7 @@ export interface Storage {
   changes(after: Revision, through: Revision, range: Range): KeyChange[];
   /** {@link Version.proposal} without loading the record; empty for a version that is gone. */
   proposalAt(revision: Revision): string;
-  /** The expiries that are due at `time`, in order of time and key. */
+  /** The expiries that are due at `time`, in order of time. A store may round the times of events up, by 2 s at most. */
   due(time: number, limit: number, after?: Expiry): Expiry[];
   /** Oldest first. */
   work(limit: number, after?: number): WorkRow[];
@@ -167,7 +169,7 @@ export interface Storage {
    * With `only`, answers outside of it may be left out.
    */
   answers(only?: StampRange): Iterable<Answered>;
-  /** `reuse`: new versions may overwrite those that compaction has made unreadable. */
+  /** `reuse`: the store may save rows, as by overwriting the versions that compaction has made unreadable. */
   write(changes: Changes, reuse?: boolean): void;
   /** Drops a bounded amount of what compaction made unreadable. Returns whether another call is due. */
   sweep(scalars: Readonly<Scalars>, dropSpares?: boolean): boolean;

@@ -20,6 +20,7 @@ export const STATE_TABLES = [
   'terms',
   'postings',
   'expiries',
+  'expiry_spans',
   'work',
   'answers',
   'scalars',

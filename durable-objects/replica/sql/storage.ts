@@ -14,22 +14,20 @@ import {
 } from '../../keyspace/storage.ts';
 import { answerOf } from '../../keyspace/unwritten.ts';
 import { verify } from './damage.ts';
+import { dueExpiries, writeExpiries } from './expiries.ts';
 import { buildIndex, writeLive } from './live.ts';
 import { outcomesBytes, proposalBytes, readOutcomes, readProposal } from './outcomes.ts';
 import { deletePacks, planPacks, writePacks } from './packs.ts';
 import { indexedTo, SqlReads } from './reads.ts';
 import { rowChecksum } from './row-checksums.ts';
 import { keepsSpares, planDeletion, SPARE_LIMIT, STEP_ROWS } from './spare-rows.ts';
-import { blob, bulkInsert, exchangingRows, firstPart, firstRow, furtherParts, reusingInsert, type Sql } from './sql.ts';
+import { blob, bulkInsert, firstPart, firstRow, furtherParts, reusingInsert, type Sql } from './sql.ts';
 import { allSpareVersions, deleteDead, deleteParts, spareVersions, sweptRevision, unswept } from './sweep.ts';
 
 const VERSION_COLUMNS = ['revision', 'key', 'previous', 'deleted', 'expires', 'proposal', 'record', 'checksum'];
 const insertVersions = reusingInsert('versions', VERSION_COLUMNS);
 const insertTerms = bulkInsert('INSERT OR IGNORE INTO terms (term, key)', 2);
 const insertWork = bulkInsert('INSERT INTO work (id, loop, item)', 3);
-const insertExpiries = bulkInsert('INSERT OR IGNORE INTO expiries (at, key)', 2);
-const exchangeExpiries = exchangingRows('expiries', ['at', 'key'], 2);
-const DUE = 'SELECT at, key FROM expiries WHERE (at, key) > (?, ?) AND at <= ? ORDER BY at, key LIMIT ?';
 const SCALARS = 'applied, revision, compacted, policy, time, next_work, log_floor, level';
 const WRITE_SCALARS = `INSERT OR REPLACE INTO scalars (one, indexed_to, ${SCALARS}, digest, checksum, swept)
   VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
@@ -66,8 +64,7 @@ export class SqlStorage extends SqlReads implements Storage {
   }
 
   due(time: number, limit: number, after: Expiry = { at: 0, key: '' }): Expiry[] {
-    const rows = this.#sql.exec(DUE, after.at, after.key, time, limit).raw();
-    return Array.from(rows, ([at, key]) => ({ at: at as number, key: key as string }));
+    return dueExpiries(this.#sql, time, limit, after);
   }
 
   work(limit: number, after = 0): WorkRow[] {
@@ -112,7 +109,7 @@ export class SqlStorage extends SqlReads implements Storage {
     writeVersions(this.#sql, rows, spares);
     writePacks(this.#sql, packed, changes.scalars.revision);
     this.#writeTerms(changes.terms);
-    this.#writeExpiries(changes.expiries);
+    writeExpiries(this.#sql, changes, reuse);
     const work = changes.work.map(({ id, loop, item }) => [id, loop, item]);
     insertWork(this.#sql, work);
     for (const id of changes.done) this.#sql.exec('DELETE FROM work WHERE id = ?', id);
@@ -140,13 +137,6 @@ export class SqlStorage extends SqlReads implements Storage {
 
   buildIndex(): void {
     buildIndex(this.#sql, this);
-  }
-
-  #writeExpiries(expiries: Changes['expiries']): void {
-    const latest = [...new Map(expiries.map((expiry) => [`${expiry.at} ${expiry.key}`, expiry])).values()];
-    const rows = (wanted: boolean): [number, string][] =>
-      latest.filter(({ present }) => present === wanted).map(({ at, key }) => [at, key]);
-    insertExpiries(this.#sql, exchangeExpiries(this.#sql, rows(false), rows(true)));
   }
 
   #writeTerms(terms: Changes['terms']): void {

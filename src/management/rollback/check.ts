@@ -8,7 +8,7 @@ import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { badRequest } from '../../machinery/status/status.ts';
 import { folderShards } from '../../protocol/groups/folder-shards.ts';
-import { SETTINGS_KEY } from '../../protocol/storage/keyspace.ts';
+import { EVENTS_PREFIX, type Keyspace, SETTINGS_KEY } from '../../protocol/storage/keyspace.ts';
 import { clusterKey, eachRecord, publishedTenant, readCluster } from '../lifecycle/objects.ts';
 import { refusedIngresses } from './ingresses.ts';
 import {
@@ -102,14 +102,20 @@ async function readStored(
   const record = read?.records[0];
   const shards = tenant?.source.shards ?? [];
   const inFolder = shards.length > 0 ? await folderShards(env) : undefined;
-  const isPublic =
-    tenant !== undefined && record !== undefined && tenant.source.load(tenant.ref, settings).ingress === 'public';
+  const isStored = tenant !== undefined && record !== undefined;
+  const isPublic = isStored && tenant.source.load(tenant.ref, settings).ingress === 'public';
   return {
     settings,
     refusedIngresses: isPublic ? await refusedIngresses(tenant.keyspace()) : [],
+    hasEvents: isStored && (await hasEvents(tenant.keyspace())),
     format: record ? storedFormat(record.value) : 0,
     configured: inFolder
       ? { place: 'cluster.json', shards: inFolder }
       : { place: tenant?.source.description ?? '', shards },
   };
+}
+
+async function hasEvents(keyspace: Keyspace): Promise<boolean> {
+  const { records } = await keyspace.list({ prefix: EVENTS_PREFIX, limit: 1, consistency: { type: 'linearizable' } });
+  return records.length > 0;
 }

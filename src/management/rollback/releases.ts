@@ -25,6 +25,7 @@ export interface StoredCluster {
   configured: { place: string; shards: readonly Pick<ShardSpec, 'name'>[] };
   /** The public Ingresses that are not served, because they ask for a protection. */
   refusedIngresses: readonly string[];
+  hasEvents: boolean;
 }
 
 export interface StoredDeployment {
@@ -117,6 +118,16 @@ const noHostedNodes: Check<StoredCluster> = ({ object }) => {
     'HostedNodes',
     `The release does not end the access of its nodes and their pods when the host ${host} is revoked.`,
     'To revoke that host after the rollback, also revoke its nodes and delete their pods.',
+  );
+};
+
+/** Each replica decides by itself which expiry times it stores in spans, so any event may be in one. */
+const noEvents: Check<StoredCluster> = ({ hasEvents }) => {
+  if (!hasEvents) return undefined;
+  return warning(
+    'UnexpiringEvents',
+    'The release may never expire the events that are stored now. Later events expire as usual.',
+    'After the rollback, run "kubectl delete events --all --all-namespaces" in this cluster. An upgrade also expires them.',
   );
 };
 
@@ -222,7 +233,7 @@ const withoutQuotaFields =
 
 /** Newest first. The checks of a row also hold for the rows below it. */
 export const EARLIER_RELEASES: readonly EarlierRelease[] = [
-  { version: '0.4.0', deployment: [], cluster: [noUnapprovedNodes, noHostedNodes], quota: [] },
+  { version: '0.4.0', deployment: [], cluster: [noUnapprovedNodes, noHostedNodes, noEvents], quota: [] },
   {
     version: '0.3.0',
     deployment: [],

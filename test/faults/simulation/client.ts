@@ -55,6 +55,8 @@ export interface Plan {
   compacts: boolean;
   /** Whether several ask for each list at once, as informers that start together do. */
   crowds: boolean;
+  /** Whether events come many at once, so that their expiry times share a row. */
+  floods: boolean;
   /** Whether half of the operations renew one lease, with pauses in which the group sleeps. */
   isSparse: boolean;
   /** Clients that are not done yet. */
@@ -246,9 +248,13 @@ export class SimulatedClient {
   }
 
   event(): Promise<void> {
-    const key = `${EVENTS}a/${Math.floor(this.world.random() * 20)}`;
+    const first = Math.floor(this.world.random() * 20);
     const ttlSeconds = Math.ceil(this.world.between(1, 30));
-    return this.propose([], [this.#write(key, { ttlSeconds })]);
+    const keys = Array.from({ length: this.#plan.floods ? 10 : 1 }, (_, i) => `${EVENTS}a/${first + 7 * i}`);
+    return this.propose(
+      [],
+      keys.map((key) => this.#write(key, { ttlSeconds })),
+    );
   }
 
   /** Takes the lock if nobody has it and gives it back; two holders at once would show in the order of its key. */

@@ -10,6 +10,7 @@ export const COUNTED_WRITES: Record<string, string> = {
   'UPDATE OR REPLACE live': 'storage: live row reused',
   'DELETE FROM version_parts WHERE revision IN (SELECT value': 'storage: pruned history written back',
   'INSERT INTO packs': 'storage: renewals packed',
+  'INSERT OR IGNORE INTO expiry_spans': 'storage: expiry times share a row',
   'DELETE FROM versions': 'storage: versions swept',
 };
 /** Open units after which a sync takes all of them in. */

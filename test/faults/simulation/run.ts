@@ -120,7 +120,8 @@ class Simulation {
     // Only a slow run lasts long enough for compaction, which row reuse and state transfers need.
     const pause = world.pick([1, 5, 30, 1_000]);
     const [compacts, isSparse] = [world.chance(0.3), this.#isSparse];
-    this.#plan = { operations, pause, quietUntil: 0, compacts, crowds: seed % 5 === 0, isSparse, working: 0 };
+    const [crowds, floods] = [seed % 5 === 0, seed % 5 === 3];
+    this.#plan = { operations, pause, quietUntil: 0, compacts, crowds, floods, isSparse, working: 0 };
     // Enough users that much is under way at once and shares messages, as with a busy server.
     const isolates = Array.from({ length: 2 + Math.floor(world.random() * 4) }, (_, at) => {
       return new Isolate(`isolate-${at}`, world, this.#network, this.#shard, seed % 8 === 1);
@@ -333,6 +334,10 @@ class Simulation {
         const lost = expected.filter((entry) => !found.includes(entry));
         throw new Violation(`state machine equality: ${object.name} has [${odd.join()}] and lacks [${lost.join()}]`);
       }
+      const expiring = Array.from(liveKeys(state), ({ key }) => key).filter((key) => state.get(key)!.expires > 0);
+      const due = state.due(Number.MAX_SAFE_INTEGER, 1_000).map(({ key }) => key);
+      if (due.sort().join() !== expiring.sort().join())
+        throw new Violation(`expiry: ${object.name} would expire [${due.join()}], not [${expiring.join()}]`);
     }
   }
 

@@ -29,6 +29,7 @@ it('each release names what it cannot read or does not honor', () => {
   const cases: [string, string, Record<string, unknown>][] = [
     ['0.4.0', 'UnapprovedNodes', { metadata: { annotations: { 'tenancy.gunwale.dev/nodes-asked-by': 'ann' } } }],
     ['0.4.0', 'HostedNodes', { object: { metadata: {}, status: { nodeHost: { name: 'build-1' } } } }],
+    ['0.4.0', 'UnexpiringEvents', { hasEvents: true }],
     ['0.3.0', 'OperationInProgress', { metadata: { deletionTimestamp: 'now' } }],
     ['0.3.0', 'OperationInProgress', { metadata: { generation: 2 } }],
     ['0.3.0', 'OperationInProgress', { settings: { state: 'restoring' } }],
@@ -61,6 +62,7 @@ it("a check reads every cluster, applies the later releases' rows too, and fails
   const spec = { ingressClassName: 'gunwale', defaultBackend: { service: { name: 'a', port: { number: 80 } } } };
   const annotations = { 'nginx.ingress.kubernetes.io/auth-type': 'basic' };
   await store(open, entry('networking.k8s.io/v1/ingresses/admin', { spec }, { annotations }));
+  await store(open, entry('v1/events/a', {}));
   for (const each of [open, down]) await storeObject(each);
   for (let index = 0; index < 16; index++)
     await storeObject(new TestCluster(deployment, deployment.open({ ...open.tenant.ref, name: `a${index}` })));
@@ -74,6 +76,7 @@ it("a check reads every cluster, applies the later releases' rows too, and fails
   expect((await check('0.2.0', first.continue)).issues).toEqual(
     expect.arrayContaining([
       expect.objectContaining({ subject: `cluster/${open.tenant.ref.name}`, reason: 'ProtectedIngresses' }),
+      expect.objectContaining({ subject: `cluster/${open.tenant.ref.name}`, reason: 'UnexpiringEvents' }),
       expect.objectContaining({ subject: `cluster/${down.tenant.ref.name}`, reason: 'Unreadable' }),
     ]),
   );

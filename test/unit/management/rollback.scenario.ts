@@ -140,7 +140,8 @@ it('an ingress domain prevents a rollback to 0.2.0', async () => {
 it('a removed shard that the configuration still names prevents a rollback to 0.2.0', async () => {
   const settings = { ...(await generateSettings(management.deployment.placement)), shards: [] };
   const configured = { place: 'GUNWALE_CONFIG', shards: [{ name: 'volatile' }] };
-  const cluster = { name: 'default', object: undefined, settings, refusedIngresses: [], format: 1, configured };
+  const found = { refusedIngresses: [], hasEvents: false };
+  const cluster = { name: 'default', object: undefined, settings, ...found, format: 1, configured };
   expect(EARLIER_RELEASES.flatMap((row) => row.cluster).flatMap((check) => check(cluster) ?? [])).toMatchObject([
     { reason: 'RemovedShard', remedy: expect.stringContaining('GUNWALE_CONFIG') },
   ]);
