@@ -57,11 +57,11 @@ export async function simulatedRowsByTable(
   /** By step. */
   const due = new Map<number, (() => void)[]>();
   let [step, writes, events] = [0, 0, 0];
-  const put = async (name: string, bytes: number, ttlSeconds = 0): Promise<void> => {
+  const put = async (name: string, bytes: number, ttlSeconds = 0, fields = {}): Promise<void> => {
     const key = `/registry/${name}`;
     const revision = leader.state.get(key)?.revision;
     const condition: Condition = revision ? { type: 'revision', key, revision } : { type: 'absent', key };
-    const { type } = await leader.propose(group.proposal(key, bytes, ttlSeconds, [condition]), 0);
+    const { type } = await leader.propose(group.proposal(key, bytes, ttlSeconds, [condition], { fields }), 0);
     if (type !== 'done') throw new Error(`The write of ${key} ended as ${type}.`);
     writes++;
   };
@@ -76,7 +76,7 @@ export async function simulatedRowsByTable(
   for (let i = 0; i < controllers; i++) every(2_000, () => put(`leases/controller-${i}`, BYTES.lease));
   for (let i = 0; i < nodes; i++) every(10_000, () => put(`leases/node-${i}`, BYTES.lease));
   for (let i = 0; i < pods; i++) {
-    every(60_000, () => put(`pods/${i}`, BYTES.pod));
+    every(60_000, () => put(`pods/${i}`, BYTES.pod, 0, { 'spec.nodeName': `node-${i % nodes}` }));
     every(60_000, () => put(`events/${events++}`, BYTES.event, alignedLifetime(HOUR, group.now)));
   }
   const run = async (): Promise<void> => {

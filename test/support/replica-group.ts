@@ -9,7 +9,7 @@ import type { Sql } from '../../durable-objects/replica/sql/sql.ts';
 import { SqlStaging } from '../../durable-objects/replica/sql/staging.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql/storage.ts';
 import { encodeProposal, proposalId } from '../../src/protocol/storage/commands.ts';
-import type { Condition, Operation } from '../../src/protocol/storage/keyspace.ts';
+import type { Condition, Operation, WorkItem } from '../../src/protocol/storage/keyspace.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { testHost } from './replica-host.ts';
 import { emptySql, memorySql, transactionSync } from './sqlite.ts';
@@ -23,6 +23,11 @@ interface Options {
   retention?: RetentionLimits;
   memory?: MemoryBudget;
   freeBytes?: () => number;
+}
+
+interface Extras {
+  fields?: Record<string, string>;
+  work?: WorkItem[];
 }
 
 export interface Member {
@@ -134,10 +139,23 @@ export class Group {
   }
 
   /** The proposal of a put, as a Worker encodes it. */
-  proposal(key: string, size = 10, ttlSeconds = 0, conditions: Condition[] = []): Uint8Array {
+  proposal(
+    key: string,
+    size = 10,
+    ttlSeconds = 0,
+    conditions: Condition[] = [],
+    { fields = {}, work }: Extras = {},
+  ): Uint8Array {
     const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
-    const meta = { labels: {}, fields: {}, terms: [], tag };
-    const operation: Operation = { type: 'put', key, value: new Uint8Array(size), meta, ttlSeconds };
+    const meta = { labels: {}, fields, terms: [], tag };
+    const operation: Operation = {
+      type: 'put',
+      key,
+      value: new Uint8Array(size),
+      meta,
+      ttlSeconds,
+      ...(work && { work }),
+    };
     const random = new Uint8Array(8);
     new DataView(random.buffer).setUint32(0, ++this.#proposals);
     const batch = { conditions, operations: [operation] };

@@ -1,8 +1,9 @@
-/** Most writes of a cluster are lease renewals and events. Nobody waits for those, so they wait briefly to share an entry. */
+/** Most writes of a cluster are lease renewals, events and heartbeats. Nobody waits for those, so they wait to share an entry. */
 
 import { type BatchCommand, type BatchEntry, stampOf } from '../../../../src/protocol/storage/commands.ts';
 import { EVENTS_PREFIX, LEASES_PREFIX } from '../../../../src/protocol/storage/keyspace.ts';
 import type { StateMachine } from '../../../keyspace/state.ts';
+import { Heartbeats } from './heartbeats.ts';
 
 /** A renewal waits for this share of the time since the previous one, so a client in a loop does not wait. */
 const WAIT_SHARE = 1 / 3;
@@ -25,6 +26,7 @@ export class HeldWrites<Write extends BatchEntry> {
   #held: Write[] = [];
   #deadline: number | undefined;
   readonly #arrivals: number[] = [];
+  readonly #heartbeats = new Heartbeats();
   #eventsPassUntil = Number.NEGATIVE_INFINITY;
 
   get all(): readonly Write[] {
@@ -40,8 +42,7 @@ export class HeldWrites<Write extends BatchEntry> {
   hold(proposal: Write, state: StateMachine, now: number): boolean {
     const isBusy = this.#arrivals.push(now) > BUSY.proposals && now - this.#arrivals.shift()! < BUSY.ms;
     if (!isBusy || this.#held.length >= MAX_HELD || proposal.entry.length > MAX_BYTES) return false;
-    const key = onlyKey(proposal.command);
-    const waitMs = key.startsWith(EVENTS_PREFIX) ? this.#eventWait(now) : renewalWait(proposal.command, key, state);
+    const waitMs = this.#wait(proposal.command, state, now);
     if (waitMs === 0) return false;
     this.#deadline = Math.min(this.#deadline ?? Infinity, now + waitMs);
     this.#held.push(proposal);
@@ -57,6 +58,14 @@ export class HeldWrites<Write extends BatchEntry> {
     return held;
   }
 
+  #wait(command: BatchCommand, state: StateMachine, now: number): number {
+    const key = onlyKey(command);
+    if (key.startsWith(EVENTS_PREFIX)) return this.#eventWait(now);
+    if (!command.conditions.some((each) => each.type === 'revision' && each.key === key)) return 0;
+    if (key.startsWith(LEASES_PREFIX)) return renewalWait(command, key, state);
+    return this.#heartbeats.admit(command, state, now) ? MAX_WAIT_MS : 0;
+  }
+
   #eventWait(now: number): number {
     if (now >= this.#eventsPassUntil) return MAX_WAIT_MS;
     this.#eventsPassUntil = now + NEXT_EVENT_MS;
@@ -66,10 +75,8 @@ export class HeldWrites<Write extends BatchEntry> {
 
 const isEvent = ({ command }: BatchEntry): boolean => onlyKey(command).startsWith(EVENTS_PREFIX);
 
-/** 0 unless the batch renews a lease that was last written some seconds ago. */
-function renewalWait({ conditions, proposal }: BatchCommand, key: string, state: StateMachine): number {
-  if (!key.startsWith(LEASES_PREFIX) || !conditions.some((each) => each.type === 'revision' && each.key === key))
-    return 0;
+/** 0 unless the lease was last written some seconds ago. */
+function renewalWait({ proposal }: BatchCommand, key: string, state: StateMachine): number {
   const previous = state.get(key)?.proposal;
   const period = previous ? stampOf(proposal) - stampOf(previous) : 0;
   return period < MIN_PERIOD_MS ? 0 : Math.min(MAX_WAIT_MS, period * WAIT_SHARE);
