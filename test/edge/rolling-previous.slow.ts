@@ -1,8 +1,10 @@
 /** A deployment that mixes one of the last three releases with the current code. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0 } from '../support/release.ts';
+import { DEFAULT_REGIONS } from './rig/platform/index.ts';
 import { type Rig, startRig } from './rig/rig.ts';
 import { CORE, deploy, statusOf } from './rig/support/api.ts';
 import { expectNothingLost, lead, switchObjects, versionsWith, watchLoad } from './rig/support/rolling.ts';
@@ -113,5 +115,65 @@ describe.each([
     await rig.json(path, { method: 'DELETE', isolate: 0 });
     for (const isolate of [0, 1]) await expect.poll(() => statusOf(rig, path, { isolate })).toBe(404);
     expect(await rig.trace({ from: 'default@1', operation: /^propose/ })).not.toEqual([]);
+  });
+});
+
+describe('0.4.0, on the storage of replicas that slept in three regions', () => {
+  const LEASE = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
+  const EVENTS = `${CORE}/events`;
+  const EVENT_SECONDS = 15;
+  let rig: Rig;
+  let writes = 0;
+
+  beforeAll(async () => {
+    rig = await startRig({
+      versions: await versionsWith(RELEASE_0_4_0),
+      legacyConfig: true,
+      rtt: 20,
+      placement: { replicas: 3, locations: DEFAULT_REGIONS.slice(0, 3) },
+      settings: { eventTTLSeconds: EVENT_SECONDS },
+    });
+    await rig.json(LEASE, { body: { metadata: { name: 'a' } } });
+  });
+  afterAll(() => rig?.stop());
+
+  const switchReplicas = (version: string) => switchObjects(rig, /^default\/main\/\d$/, version);
+  const count = async (path: string) => (await rig.json<{ items: KubeObject[] }>(path)).items.length;
+
+  it('keeps the writes that only the log holds, and so does the next upgrade', async () => {
+    for (const version of ['current', 'released', 'current', 'released', 'current']) {
+      await switchReplicas(version);
+      expect((await rig.json<KubeObject>(`${LEASE}/a`)).spec?.leaseTransitions ?? 0).toBe(writes);
+      expect(await count(`${CONFIG_MAPS}?labelSelector=kept`)).toBe(writes);
+      // Until the group sleeps after its election. The last write then stays in doubt.
+      await sleep(4_000);
+      for (let i = 0; i < 2; i++) {
+        await rig.json(CONFIG_MAPS, { body: { metadata: { name: `c${++writes}`, labels: { kept: 'yes' } } } });
+        await rig.json(`${LEASE}/a`, { method: 'PATCH', body: { spec: { leaseTransitions: writes } } });
+        await sleep(500);
+      }
+    }
+    await rig.json(CONFIG_MAPS, { body: { metadata: { name: 'last' } } });
+    const states = () => Promise.all([1, 2, 3].map(async (id) => (await rig.replicaStatus(id)).scalars.digest));
+    await expect.poll(async () => new Set(await states()).size).toBe(1);
+  });
+
+  it('serves the events in spans without expiring them, which the next upgrade does', async () => {
+    const create = (name: string) => {
+      const involvedObject = { kind: 'Pod', namespace: 'default', name };
+      return rig.json(EVENTS, { body: { metadata: { name, labels: { batch: name[0] } }, involvedObject } });
+    };
+    await switchReplicas('current');
+    await Promise.all(Array.from({ length: 40 }, (_, i) => create(`a${i}`)));
+    await expect.poll(async () => (await rig.replicaStatus(1)).quiescent).toBe(true);
+    await sleep(1_000);
+    await switchReplicas('released');
+    expect(await count(EVENTS)).toBe(40);
+    await rig.json(`${EVENTS}/a0`, { method: 'DELETE' });
+    await create('b');
+    await expect.poll(() => count(`${EVENTS}?labelSelector=batch=b`), { timeout: 3_000 * EVENT_SECONDS }).toBe(0);
+    expect(await count(EVENTS)).toBeGreaterThan(0);
+    await switchReplicas('current');
+    await expect.poll(() => count(EVENTS)).toBe(0);
   });
 });
