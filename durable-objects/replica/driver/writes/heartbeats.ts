@@ -12,25 +12,25 @@ import type { Version } from '../../../keyspace/storage.ts';
 const MIN_PERIOD_MS = 5_000;
 /** By how much two periods may differ. Stamps are in whole seconds. */
 const JITTER = { ms: 1_000, share: 1 / 20 };
-/** A writer may send its updates one after the other, so only one of them waits within this time. */
+/** A writer may send its updates one after the other, so a heartbeat waits only after this long without another of its writer. */
 const WRITER_GAP_MS = 4_000;
 
 export class Heartbeats {
-  /** When each writer last waited, oldest first. */
-  readonly #waited = new Map<string, number>();
+  /** When each writer sent its last heartbeat, oldest first. */
+  readonly #lastSeen = new Map<string, number>();
 
   /** Whether a batch of one put is a heartbeat that may wait now. */
   admit(command: BatchCommand, state: StateMachine, now: number): boolean {
     const current = replacedByHeartbeat(command, state);
     if (current === undefined) return false;
-    for (const [writer, time] of this.#waited) {
+    for (const [writer, time] of this.#lastSeen) {
       if (now - time < WRITER_GAP_MS) break;
-      this.#waited.delete(writer);
+      this.#lastSeen.delete(writer);
     }
     const writer = writerOf(current);
-    if (this.#waited.has(writer)) return false;
-    this.#waited.set(writer, now);
-    return true;
+    const isFirst = !this.#lastSeen.delete(writer);
+    this.#lastSeen.set(writer, now);
+    return isFirst;
   }
 }
 

@@ -133,8 +133,8 @@ export const guards: Guard[] = [
   {
     guard: "a writer's heartbeats do not wait one after the other",
     file: HEARTBEATS,
-    find: 'if (this.#waited.has(writer)) return false;',
-    replace: '',
+    find: 'return isFirst;',
+    replace: 'return true;',
     test: WRITERS,
   },
   {

@@ -4,7 +4,7 @@ import { DamagedError, noteDamage } from '../../../../durable-objects/replica/sq
 import { repair } from '../../../../durable-objects/replica/sql/repair.ts';
 import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { simulatedRowsPerWrite } from '../../../bench/cost-simulated.ts';
+import { simulatedRowsByTable, simulatedRowsPerWrite } from '../../../bench/cost-simulated.ts';
 import type { Group } from '../../../support/replica-group.ts';
 import { asleep, elected, highest, IDS, restart } from './support/steady.ts';
 
@@ -99,6 +99,22 @@ describe('events', () => {
       await group.until(() => group.leader!.state.scalars.revision === revision + n);
     }
     expect(group.now - startedAt).toBeLessThan(1_600);
+  });
+});
+
+describe('with pod updates and events', { timeout: 240_000 }, () => {
+  it('a write of 50 nodes takes little of the log, and almost nothing for expiry times', async () => {
+    const {
+      log,
+      expiries = 0,
+      expiry_spans: spans,
+    } = await simulatedRowsByTable({ controllers: 8, nodes: 50, pods: 150 });
+    expect(log).toBeLessThan(0.15);
+    expect(expiries + spans!).toBeLessThan(0.01);
+  });
+
+  it('a write of 100 nodes takes under one row', async () => {
+    expect(await simulatedRowsPerWrite({ controllers: 8, nodes: 100, pods: 300 })).toBeLessThan(1);
   });
 });
 
