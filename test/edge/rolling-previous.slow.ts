@@ -133,7 +133,7 @@ describe('0.4.0, on the storage of replicas that slept in three regions', () => 
       placement: { replicas: 3, locations: DEFAULT_REGIONS.slice(0, 3) },
       settings: { eventTTLSeconds: EVENT_SECONDS },
     });
-    await rig.json(LEASE, { body: { metadata: { name: 'a' } } });
+    await rig.json(LEASE, { body: { metadata: { name: 'a' }, spec: { leaseTransitions: 0 } } });
   });
   afterAll(() => rig?.stop());
 
@@ -143,7 +143,7 @@ describe('0.4.0, on the storage of replicas that slept in three regions', () => 
   it('keeps the writes that only the log holds, and so does the next upgrade', async () => {
     for (const version of ['current', 'released', 'current', 'released', 'current']) {
       await switchReplicas(version);
-      expect((await rig.json<KubeObject>(`${LEASE}/a`)).spec?.leaseTransitions ?? 0).toBe(writes);
+      expect(await rig.json(`${LEASE}/a`)).toMatchObject({ spec: { leaseTransitions: writes } });
       expect(await count(`${CONFIG_MAPS}?labelSelector=kept`)).toBe(writes);
       // Until the group sleeps after its election. The last write then stays in doubt.
       await sleep(4_000);
@@ -154,7 +154,8 @@ describe('0.4.0, on the storage of replicas that slept in three regions', () => 
       }
     }
     await rig.json(CONFIG_MAPS, { body: { metadata: { name: 'last' } } });
-    const states = () => Promise.all([1, 2, 3].map(async (id) => (await rig.replicaStatus(id)).scalars.digest));
+    const states = () =>
+      Promise.all([1, 2, 3].map(async (id) => JSON.stringify((await rig.replicaStatus(id)).scalars)));
     await expect.poll(async () => new Set(await states()).size).toBe(1);
   });
 
