@@ -36,6 +36,8 @@ export interface Member {
   /** Undefined while it is down. */
   driver: Driver | undefined;
   timer: number | undefined;
+  /** What it asked for when it last went to sleep. */
+  alarm?: number | undefined;
   failure: unknown;
   /** Chunks of state that it was given. */
   chunks: number;
@@ -205,6 +207,9 @@ export class Group {
       },
       setTimer: (at) => {
         if (!over()) member.timer = at;
+      },
+      sleep: (alarm) => {
+        if (!over()) member.alarm = alarm;
       },
       fetchState: async (peer, request) => {
         const source = this.#reachable(id, peer);

@@ -66,16 +66,18 @@ export class Housekeeping {
 
   /** When a leader that is awake next has something to do. */
   get deadline(): number {
-    const { nextExpiry } = this.#core.state();
-    if (nextExpiry === undefined) return this.#dueAt;
-    return Math.min(this.#dueAt, Math.max(nextExpiry, this.#askedExpiry + EXPIRY_MS));
+    return Math.min(this.#dueAt, this.expiresAt ?? Number.POSITIVE_INFINITY);
   }
 
-  /** When a hibernating leader must wake. */
-  get alarm(): number | undefined {
+  /** When all of the present history may be compacted. */
+  get compactsAt(): number | undefined {
+    return this.#retention.due;
+  }
+
+  /** When the next expiry may be proposed. An alarm before then would repeat without a pause. */
+  get expiresAt(): number | undefined {
     const { nextExpiry } = this.#core.state();
-    const { due } = this.#retention;
-    return nextExpiry === undefined || due === undefined ? (nextExpiry ?? due) : Math.min(nextExpiry, due);
+    return nextExpiry === undefined ? undefined : Math.max(nextExpiry, this.#askedExpiry + EXPIRY_MS);
   }
 
   /** Whether {@link run} has something to do, on a leader. */
@@ -150,9 +152,7 @@ export class Housekeeping {
   }
 
   #expiryDue(now: number): boolean {
-    const { nextExpiry } = this.#core.state();
-    if (nextExpiry === undefined || nextExpiry > now) return false;
-    return this.#core.node.isLeader && now - this.#askedExpiry >= EXPIRY_MS;
+    return this.#core.node.isLeader && now >= (this.expiresAt ?? Number.POSITIVE_INFINITY);
   }
 
   /**

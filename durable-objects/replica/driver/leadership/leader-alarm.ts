@@ -13,7 +13,7 @@ export const isSuspended = (state: StateMachine): boolean => state.get(SUSPENDED
 
 /** A suspended cluster catches up when it is resumed. */
 export function leaderAlarm(host: Host, state: StateMachine, housekeeping: Housekeeping): number | undefined {
-  const upkeep = host.defersCompaction() ? state.nextExpiry : housekeeping.alarm;
+  const upkeep = earliest(housekeeping.expiresAt, host.defersCompaction() ? undefined : housekeeping.compactsAt);
   const at = earliest(upkeep, state.hasWork() ? reminderAt(host.now(), state.scalars.time) : undefined);
   return at === undefined || isSuspended(state) ? undefined : at;
 }

@@ -82,6 +82,13 @@ export const guards: Guard[] = [
     test: PAGES,
   },
   {
+    guard: 'no alarm is set for a time at which nothing may expire yet',
+    file: 'durable-objects/replica/driver/leadership/leader-alarm.ts',
+    find: 'housekeeping.expiresAt',
+    replace: 'state.nextExpiry',
+    test: `${BUSY} > expiry times > wake a sleeping leader only a few times`,
+  },
+  {
     guard: 'a rollback that would keep events for good is reported',
     file: 'src/management/rollback/releases.ts',
     find: ', noEvents]',

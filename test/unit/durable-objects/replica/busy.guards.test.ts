@@ -70,6 +70,20 @@ describe('expiry times', () => {
     expect(await keysAfter(group, 65)).toEqual(['/kept', events[0], ...longer]);
   });
 
+  it('wake a sleeping leader only a few times', async () => {
+    const group = await alone();
+    await store(group, [keys('events/a', 1), 60]);
+    await group.until(() => group.leader!.asleep);
+    let alarms = 0;
+    for (const end = group.now + 100_000; (group.member(1).alarm ?? end) < end; alarms++) {
+      group.now = Math.max(group.now, group.member(1).alarm!);
+      void group.leader!.wake();
+      await group.pass(10);
+      await group.until(() => group.leader!.asleep);
+    }
+    expect([group.keys(1), alarms]).toEqual([[], 2]);
+  });
+
   it('are never due early', async () => {
     const group = await alone();
     await store(group, [keys('events/a', 10), 61]);
