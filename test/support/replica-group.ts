@@ -9,7 +9,7 @@ import type { Sql } from '../../durable-objects/replica/sql/sql.ts';
 import { SqlStaging } from '../../durable-objects/replica/sql/staging.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql/storage.ts';
 import { encodeProposal, proposalId } from '../../src/protocol/storage/commands.ts';
-import type { Condition, Operation } from '../../src/protocol/storage/keyspace.ts';
+import type { Condition, Operation, WorkItem } from '../../src/protocol/storage/keyspace.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { testHost } from './replica-host.ts';
 import { emptySql, memorySql, transactionSync } from './sqlite.ts';
@@ -25,12 +25,19 @@ interface Options {
   freeBytes?: () => number;
 }
 
+interface Extras {
+  fields?: Record<string, string>;
+  work?: WorkItem[];
+}
+
 export interface Member {
   id: number;
   sql: Sql;
   /** Undefined while it is down. */
   driver: Driver | undefined;
   timer: number | undefined;
+  /** What it asked for when it last went to sleep. */
+  alarm?: number | undefined;
   failure: unknown;
   /** Chunks of state that it was given. */
   chunks: number;
@@ -134,10 +141,23 @@ export class Group {
   }
 
   /** The proposal of a put, as a Worker encodes it. */
-  proposal(key: string, size = 10, ttlSeconds = 0, conditions: Condition[] = []): Uint8Array {
+  proposal(
+    key: string,
+    size = 10,
+    ttlSeconds = 0,
+    conditions: Condition[] = [],
+    { fields = {}, work }: Extras = {},
+  ): Uint8Array {
     const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
-    const meta = { labels: {}, fields: {}, terms: [], tag };
-    const operation: Operation = { type: 'put', key, value: new Uint8Array(size), meta, ttlSeconds };
+    const meta = { labels: {}, fields, terms: [], tag };
+    const operation: Operation = {
+      type: 'put',
+      key,
+      value: new Uint8Array(size),
+      meta,
+      ttlSeconds,
+      ...(work && { work }),
+    };
     const random = new Uint8Array(8);
     new DataView(random.buffer).setUint32(0, ++this.#proposals);
     const batch = { conditions, operations: [operation] };
@@ -187,6 +207,9 @@ export class Group {
       },
       setTimer: (at) => {
         if (!over()) member.timer = at;
+      },
+      sleep: (alarm) => {
+        if (!over()) member.alarm = alarm;
       },
       fetchState: async (peer, request) => {
         const source = this.#reachable(id, peer);
