@@ -2,13 +2,9 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { type Bill, billOf, OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
 import { buildBundle } from '../edge/rig/bundle.ts';
-import {
-  IDLE_BUILT_IN,
-  IDLE_CLUSTER,
-  measureCost,
-  type PerMinute,
-  type Workload,
-} from '../edge/rig/support/steady-load.ts';
+import type { Measured, PerMinute } from '../edge/rig/support/billing.ts';
+import { IDLE_BUILT_IN, IDLE_CLUSTER, measureCost, type Workload } from '../edge/rig/support/steady-load.ts';
+import { dayOfPreviews, measureIdleNodes, measurePreviews } from './cost-containers.ts';
 import { simulatedRowsPerWrite } from './cost-simulated.ts';
 
 const WORKLOADS: Record<string, Workload> = {
@@ -59,18 +55,43 @@ function dollarsRow(counts: PerMinute): Record<string, number> {
   return { ...byItem, further: rounded(dollars), first: rounded(firstDollars) };
 }
 
+/** By the kind of object, which its name tells. The rig's sum also has the time of exec and other WebSockets. */
+function objectRows({ objects, minutes }: Measured): Record<string, Record<string, number>> {
+  const kindOf = (name: string): string => name.replace(/^c--[^/@]+/, 'cluster').replace(/\/\d+$|\/[\da-f-]{36}/, '');
+  const kinds = Map.groupBy(Object.entries(objects), ([name]) => kindOf(name));
+  const rows = [...kinds].map(([kind, members]) => {
+    const perMinute = (count: keyof Measured['objects'][string]): number =>
+      members.reduce((sum, [, used]) => sum + used[count], 0) / minutes;
+    const row = {
+      objects: members.length,
+      '% active, each': rounded(perMinute('activeMs') / 600 / members.length),
+      'requests/min': rounded(perMinute('objectRequests')),
+      'messages/min': rounded(perMinute('objectMessages')),
+      'rows/min': rounded(perMinute('rowsWritten')),
+    };
+    return [kind, row] as const;
+  });
+  return Object.fromEntries(rows.sort(([a], [b]) => a.localeCompare(b)));
+}
+
 function wholeSeconds(text: string): number {
   if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError('Expected a positive whole number of seconds.');
   return Number(text);
 }
 
-const { only, history, seconds, simulated } = new Command('npm run bench:cost --')
+const { only, history, seconds, simulated, containers } = new Command('npm run bench:cost --')
   .addOption(new Option('--only <cluster>', 'measure one cluster').choices(Object.keys(WORKLOADS)))
   .option('--history <seconds>', 'watch history and event lifetime; the warm-up takes as long', wholeSeconds, 20)
   .option('--seconds <seconds>', 'least length of each measurement', wholeSeconds, 50)
   .option('--simulated', 'only count rows, with default history and event lifetime, on a simulated clock')
+  .addOption(
+    new Option('--containers', 'measure three container nodes; run it as the suite bench-cost-containers').conflicts([
+      'only',
+      'simulated',
+    ]),
+  )
   .parse()
-  .opts<{ only?: string; history: number; seconds: number; simulated?: true }>();
+  .opts<{ only?: string; history: number; seconds: number; simulated?: true; containers?: true }>();
 
 const chosen = Object.entries(WORKLOADS).filter(([name]) =>
   only === undefined ? simulated || !ON_REQUEST.includes(name) : name === only,
@@ -89,7 +110,20 @@ if (simulated) {
 
 await buildBundle();
 const measured: { label: string; counts: PerMinute; replicas: number }[] = [];
-for (const [name, workload] of chosen) {
+if (containers) {
+  const idle = await measureIdleNodes(history, seconds);
+  console.log(`Three idle container nodes, for ${rounded(idle.minutes)} minutes:`);
+  console.table(objectRows(idle));
+  const previews = await measurePreviews(history);
+  console.log(`Previews without a pause, for ${rounded(previews.minutes)} minutes:`);
+  console.table(objectRows(previews));
+  measured.push(
+    { label: 'idle container nodes', counts: idle, replicas: 3 },
+    { label: 'previews without a pause', counts: previews, replicas: 3 },
+    { label: 'a day of previews', counts: dayOfPreviews(idle, previews), replicas: 3 },
+  );
+}
+for (const [name, workload] of containers ? [] : chosen) {
   const { controllers, nodes, pods, watches } = workload;
   console.log(
     `${name}: ${controllers} leader-election leases every 2 s, ${nodes} node leases every 10 s,`,

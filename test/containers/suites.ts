@@ -63,4 +63,13 @@ export const containersFull = (): Suite[] => [
     prepare: [...base.prepare, buildPrograms(CONTROL_PLANE)],
     ...measurement,
   },
+  {
+    ...base,
+    name: 'bench-cost-containers',
+    description: 'Measures the cost of a cluster with three container nodes',
+    covers: [],
+    // Kubelets report their status every 5 minutes, and restart their watches within 10.
+    command: node('test/bench/cost.ts', '--containers', '--seconds=600'),
+    ...measurement,
+  },
 ];

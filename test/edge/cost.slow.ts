@@ -12,7 +12,14 @@ test('an idle cluster writes at most 1.3 rows per replica and renewal, and its o
   expect(cost.billedRequests + 11 * cost.activeSeconds).toBeLessThanOrEqual(700);
 }, 300_000);
 
-test('with three nodes and the built-in controllers, the replicas are awake for at most 15% of the time', async () => {
-  const { ofReplicas } = await measureCost(IDLE_BUILT_IN, { replicas: 3, historySeconds: 20, seconds: 50 });
+test('with three nodes and the built-in controllers, no object is awake for more than 15% of the time', async () => {
+  const { ofReplicas, objects, minutes } = await measureCost(IDLE_BUILT_IN, {
+    replicas: 3,
+    historySeconds: 20,
+    seconds: 50,
+  });
   expect(ofReplicas.activeSeconds / 3 / 60).toBeLessThanOrEqual(0.15);
+  const awake = (name: string): number => objects[name]!.activeMs / minutes / 60_000;
+  expect(awake('default'), 'ControlLoops').toBeLessThanOrEqual(0.15);
+  expect(awake('default/telemetry')).toBeLessThanOrEqual(0.02);
 }, 300_000);

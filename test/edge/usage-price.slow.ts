@@ -1,17 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, test } from 'vitest';
-import { billOf, OBJECT_GIGABYTES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
+import { SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
 import type { Overview } from '../../src/apiserver/tenants/overview.ts';
 import { USAGE_PATH, type UsageList } from '../../src/apiserver/tenants/usage.ts';
 import { startRig } from './rig/rig.ts';
 import { named } from './rig/support/api.ts';
+import { dollarsOf } from './rig/support/billing.ts';
 import { createCluster, deleteCluster, type RigCluster, systemOf } from './rig/support/tenants.ts';
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 const ROUNDS = 18;
 const TOLERANCE = 0.15;
-/** The rig's own work is in its CPU time, so this is the estimate's figure. */
-const CPU_MS_PER_REQUEST = 8;
 
 const rig = await startRig({ rtt: 100 });
 afterAll(() => rig.stop());
@@ -33,17 +32,10 @@ const probe: Load = async (cluster) => () => cluster.json('/', { isolate: 0 });
 /** Dollars since the cluster's creation, by the rig's counts. */
 async function billed({ uid }: RigCluster, requests: number): Promise<number> {
   const objects = Object.entries(await rig.objectUsage()).filter(([name]) => name.includes(uid));
-  const sum = (field: keyof (typeof objects)[number][1]) => objects.reduce((total, [, one]) => total + one[field], 0);
-  return billOf({
-    rowsWritten: sum('rowsWritten'),
-    rowsRead: sum('rowsRead'),
-    gigabyteSeconds: (sum('activeMs') / 1000) * OBJECT_GIGABYTES,
-    billedRequests: sum('objectRequests') + sum('objectMessages') / 20,
-    workerRequests: requests,
-    workerCpuMs: requests * CPU_MS_PER_REQUEST,
-    logGigabytes: 0,
-    storedGigabytes: 0,
-  }).dollars;
+  return dollarsOf(
+    objects.map(([, used]) => used),
+    requests,
+  );
 }
 
 async function shown(cluster: RigCluster): Promise<number> {

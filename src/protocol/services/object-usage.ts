@@ -3,6 +3,8 @@
 /** `requests` includes a twentieth of each WebSocket message. `rowsLoaded` are read to start. */
 export type Billed = [rowsWritten: number, awakeSeconds: number, requests: number, rowsLoaded: number];
 
+export const MESSAGES_PER_REQUEST = 20;
+
 export const NOTHING_BILLED: Readonly<Billed> = [0, 0, 0, 0];
 
 export interface ObjectUsage {

@@ -1,11 +1,9 @@
-/** The background traffic of a cluster, and what it is billed for once compaction runs. */
+/** The background traffic of a cluster, from scripted clients. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DEFERRAL } from '../../../../durable-objects/replica/driver/writes/deferral.ts';
-import { LOG_EVENT_BYTES } from '../../../../src/apiserver/metrics/cost.ts';
-import type { Overview } from '../../../../src/apiserver/tenants/overview.ts';
 import { DEFAULT_REGIONS } from '../platform/index.ts';
 import { type Rig, startRig } from '../rig.ts';
 import { CORE, named } from './api.ts';
+import { type Measured, measureLoad } from './billing.ts';
 
 export interface Workload {
   /** Each renews a lease every 2 s. */
@@ -23,23 +21,6 @@ export interface Workload {
 export const IDLE_CLUSTER: Workload = { controllers: 2, nodes: 3, pods: 0, watches: 75 };
 
 export const IDLE_BUILT_IN: Workload = { controllers: 0, nodes: 3, pods: 0, watches: 27, builtIn: true };
-
-export interface PerMinute {
-  writes: number;
-  workerRequests: number;
-  /** Calls, alarms, and a twentieth of the WebSocket messages that objects received. */
-  billedRequests: number;
-  rowsWritten: number;
-  rowsRead: number;
-  /** Summed over all objects. */
-  activeSeconds: number;
-  /** The replicas' part of the rows and of the active seconds. */
-  ofReplicas: { rowsWritten: number; activeSeconds: number };
-  workerCpuMs: number;
-  logBytes: number;
-  /** The size of all replicas at the end. */
-  storedBytes: number;
-}
 
 export interface CostOptions {
   replicas: 1 | 3;
@@ -64,9 +45,6 @@ const DISCOVERY = { accept: 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIG
 const READY = { conditions: [{ type: 'Ready', status: 'True' }] };
 /** An informer restarts its watch after 5 to 10 minutes. */
 const WATCH_SECONDS = 450;
-const MESSAGES_PER_REQUEST = 20;
-/** The write-back follows a compaction within this time. */
-const SETTLE_MS = 1_000;
 
 /** Each request goes to the next Worker isolate, which defeats their caches: the worst case. */
 class SteadyLoad implements AsyncDisposable {
@@ -171,22 +149,7 @@ class SteadyLoad implements AsyncDisposable {
   }
 }
 
-/** The rows that the replicas write back once the traffic has stopped: at the latest, when the whole history is compacted. */
-async function writeBackRows(rig: Rig): Promise<number> {
-  await rig.resetCounts();
-  for (let done = false; !done; await sleep(SETTLE_MS)) {
-    const { quiescent, scalars } = await rig.replicaStatus(1);
-    done = quiescent && scalars.compacted === scalars.revision;
-  }
-  const objects = Object.entries(await rig.objectUsage());
-  return objects.reduce((sum, [name, { rowsWritten }]) => sum + (name.includes('/main/') ? rowsWritten : 0), 0);
-}
-
-/**
- * Measures from one compaction to a later one. Steady traffic defers the write-back for longer than that, so one is awaited
- * at the end, and its rows are spread over the minutes that a deferral lasts at the measured rate.
- */
-export async function measureCost(workload: Workload, options: CostOptions): Promise<PerMinute> {
+export async function measureCost(workload: Workload, options: CostOptions): Promise<Measured> {
   const { replicas, historySeconds, seconds } = options;
   await using resources = new AsyncDisposableStack();
   const rig = await startRig({
@@ -200,45 +163,12 @@ export async function measureCost(workload: Workload, options: CostOptions): Pro
   });
   resources.defer(() => rig.stop());
   const load = resources.use(new SteadyLoad(rig));
-  const scalars = async () => (await rig.replicaStatus(1)).scalars;
-  const compactionPast = async (revision: number) => {
-    for (; (await scalars()).compacted <= revision; await sleep(500)) load.check();
-    await sleep(SETTLE_MS);
-  };
   await load.start(workload);
-  await rig.configure({ rtt: 100 });
-  await compactionPast((await scalars()).revision);
-  await rig.resetCounts();
-  const [startedAt, writesBefore, before] = [Date.now(), load.writes, await rig.replicaStatus(1)];
-  await sleep(seconds * 1000);
-  await compactionPast((await scalars()).compacted);
-  const [usage, objects] = [await rig.usage(), await rig.objectUsage()];
-  load.check();
-  const minutes = (Date.now() - startedAt) / 60_000;
-  const writes = load.writes - writesBefore;
-  const after = await rig.replicaStatus(1);
-  const { groups } = await rig.json<Overview>('/gunwale/overview');
-  const storedBytes = groups[0]!.replicas.reduce((sum, { databaseBytes = 0 }) => sum + databaseBytes, 0);
-  await load[Symbol.asyncDispose]();
-  const entries = after.lastIndex - before.lastIndex;
-  const bytes = (entries * after.logBytes) / (after.lastIndex - after.firstIndex + 1);
-  const deferrals = Math.max(entries / DEFERRAL.entries, bytes / DEFERRAL.bytes, (minutes * 60_000) / DEFERRAL.ms);
-  const deferredRows = deferrals * (await writeBackRows(rig));
-  const ofReplicas = (count: 'rowsWritten' | 'activeMs'): number =>
-    Object.entries(objects).reduce((sum, [name, used]) => sum + (name.includes('/main/') ? used[count] : 0), 0);
-  return {
-    ofReplicas: {
-      rowsWritten: (ofReplicas('rowsWritten') + deferredRows) / minutes,
-      activeSeconds: ofReplicas('activeMs') / 1000 / minutes,
-    },
-    writes: writes / minutes,
-    workerRequests: usage.workerRequests / minutes,
-    billedRequests: (usage.objectRequests + usage.objectMessages / MESSAGES_PER_REQUEST) / minutes,
-    rowsWritten: (usage.rowsWritten + deferredRows) / minutes,
-    rowsRead: usage.rowsRead / minutes,
-    activeSeconds: usage.activeMs / 1000 / minutes,
-    workerCpuMs: usage.workerCpuMs / minutes,
-    logBytes: (usage.logBytes + usage.logEvents * LOG_EVENT_BYTES) / minutes,
-    storedBytes,
-  };
+  return await measureLoad(rig, {
+    cluster: { uid: 'default', json: rig.json.bind(rig) },
+    writes: async () => load.writes,
+    check: () => load.check(),
+    run: () => sleep(seconds * 1000),
+    stop: () => load[Symbol.asyncDispose](),
+  });
 }
