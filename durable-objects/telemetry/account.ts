@@ -35,7 +35,7 @@ export interface Account {
   /** The highest counts of the latest replicas. */
   billed?: Record<string, Billed>;
   snapshotBytes: number;
-  /** Of the latest transfers. */
+  /** Of the latest transfers and readings of tunnels. */
   transferIds?: string[];
   /** Storage has been charged up to here. */
   chargedAt: number;
@@ -98,7 +98,7 @@ export function advance(account: Account, reading: Reading, now: number): Partia
   account.snapshotBytes = reading.snapshotBytes ?? account.snapshotBytes;
   const writes = advanceFootprint(account, reading, now);
   const replicas = account.footprint?.replicas ?? 1;
-  const transfer = newTransfer(account, reading);
+  const transfer = unlessRepeated(account, reading.transfer);
   const modelled = {
     ...(transfer && { transferredBytes: transfer.bytes, transferredRecords: transfer.records }),
     requests: after.requests - before.requests,
@@ -107,10 +107,13 @@ export function advance(account: Account, reading: Reading, now: number): Partia
     activeSeconds: (after.activeSeconds - before.activeSeconds) * replicas,
   };
   const { billed } = reading.footprint ?? account.footprint ?? {};
-  if (billed === undefined) return modelled;
+  const tunnel = unlessRepeated(account, reading.tunnel)?.billed;
+  if (billed === undefined)
+    return { ...modelled, ...(tunnel && { activeSeconds: tunnel[1], objectRequests: tunnel[2] }) };
   const [rowsWritten, activeSeconds, objectRequests, rowsLoaded] = sumBilled([
     advanceBilled(account, billed),
     meteringOf(after.activeSeconds - before.activeSeconds),
+    tunnel ?? NOTHING_BILLED,
   ]);
   return {
     ...modelled,
@@ -135,11 +138,11 @@ function advanceBilled(account: Account, billed: NonNullable<Footprint['billed']
   return sumBilled(growths);
 }
 
-function newTransfer(account: Account, { transfer }: Reading): Reading['transfer'] {
+function unlessRepeated<T extends { id: string }>(account: Account, report: T | undefined): T | undefined {
   const { transferIds = [] } = account;
-  if (transfer === undefined || transferIds.includes(transfer.id)) return undefined;
-  account.transferIds = [...transferIds, transfer.id].slice(-KEPT_TRANSFER_IDS);
-  return transfer;
+  if (report === undefined || transferIds.includes(report.id)) return undefined;
+  account.transferIds = [...transferIds, report.id].slice(-KEPT_TRANSFER_IDS);
+  return report;
 }
 
 function advanceFootprint(account: Account, { footprint, isNew }: Reading, now: number): number {

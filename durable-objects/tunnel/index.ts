@@ -3,6 +3,7 @@
  * streams. It stores nothing, and hibernates while no call is in progress. The Worker has authenticated every caller.
  */
 import { DurableObject } from 'cloudflare:workers';
+import type { Bindings } from '../../src/protocol/bindings.ts';
 import {
   type CallHead,
   callOptionsOf,
@@ -13,18 +14,23 @@ import {
   type TunnelStatus,
 } from '../../src/protocol/services/tunnel.ts';
 import type { Stream } from '../../src/protocol/wire/multiplexer.ts';
+import { within } from '../../src/protocol/within.ts';
 import { AgentConnection } from './connection.ts';
 import { broken, notConnected, responseOf } from './response.ts';
+import { TunnelUsage } from './usage.ts';
 
 const REVOKED = 'the credential of its agent was revoked';
+/** How long the end of a revoked node's WebSockets waits for the last reading of usage. */
+const FLUSH_MS = 500;
 
-export class Tunnel extends DurableObject<unknown> {
+export class Tunnel extends DurableObject<Bindings> {
+  readonly #usage = new TunnelUsage(this.ctx.id, this.env);
   #connection: AgentConnection | undefined;
   /** Calls that wait for the agent's second connection, by ticket. */
   readonly #tickets = new Map<string, (socket: WebSocket) => void>();
   #hasJoinedSockets = false;
 
-  constructor(ctx: DurableObjectState, env: unknown) {
+  constructor(ctx: DurableObjectState, env: Bindings) {
     super(ctx, env);
     ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING, PONG));
     const open = ctx.getWebSockets().filter(({ readyState }) => readyState === WebSocket.OPEN);
@@ -34,6 +40,7 @@ export class Tunnel extends DurableObject<unknown> {
 
   override async fetch(request: Request): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
+    this.#usage.request();
     if (pathname === '/call') return this.#call(request, searchParams);
     if (pathname === '/connect') return this.#connect();
     if (pathname === '/stream') return this.#join(searchParams);
@@ -43,11 +50,14 @@ export class Tunnel extends DurableObject<unknown> {
   }
 
   override webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): void {
+    this.#usage.messages(1);
     if (this.#connection?.socket === socket) this.#connection.receive(message);
   }
 
   override webSocketClose(socket: WebSocket): void {
-    if (this.#connection?.socket === socket) this.#drop('its agent disconnected');
+    if (this.#connection?.socket !== socket) return;
+    this.#drop('its agent disconnected');
+    this.#usage.agentLeft();
   }
 
   override webSocketError(socket: WebSocket): void {
@@ -56,7 +66,7 @@ export class Tunnel extends DurableObject<unknown> {
 
   #connectionOf(socket: WebSocket): AgentConnection {
     const lastPing = (): number => this.ctx.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? 0;
-    return new AgentConnection(socket, socket.deserializeAttachment() as number, lastPing);
+    return new AgentConnection(socket, socket.deserializeAttachment() as number, lastPing, this.#usage);
   }
 
   get #live(): AgentConnection | undefined {
@@ -90,8 +100,10 @@ export class Tunnel extends DurableObject<unknown> {
 
   #disconnect(reason: string): Response {
     this.#drop(reason);
+    const flushed = this.#usage.flush();
     // Nothing else ends sockets that the runtime has joined.
-    if (this.#hasJoinedSockets) setTimeout(() => this.ctx.abort(reason), 100);
+    const abort = (): void => void setTimeout(() => this.ctx.abort(reason), 100);
+    if (this.#hasJoinedSockets) within(FLUSH_MS, flushed).then(abort, abort);
     return new Response(null, { status: 204 });
   }
 
@@ -101,7 +113,7 @@ export class Tunnel extends DurableObject<unknown> {
     const { method, headers, body, signal } = request;
     const ticket = headers.has('upgrade') ? crypto.randomUUID() : undefined;
     const head: CallHead = { ...callOptionsOf(query), method, headers: [...headers], hasBody: body !== null, ticket };
-    const stream = connection.open(head);
+    const stream = connection.open({ ...head, ...(ticket && { takesReports: true }) });
     if (stream === undefined) return broken(TOO_MANY_CALLS);
     signal.addEventListener('abort', () => stream.reset('context canceled'));
     void stream.sendBody(body);

@@ -29,6 +29,7 @@ import {
 import type { Stream } from '../../protocol/wire/multiplexer.ts';
 import { Applications } from './applications.ts';
 import type { NodeIdentity } from './identity.ts';
+import type { SocketReports } from './socket-reports.ts';
 import { credentialHeaders, HANDSHAKE_MS, type Upstream } from './upstream.ts';
 import { joinWebSockets } from './websockets.ts';
 
@@ -69,12 +70,12 @@ export class Calls {
     this.#egress = await openEgress(this.#socketPath, this.#key);
   }
 
-  async serve(stream: Stream, head: CallHead): Promise<void> {
+  async serve(stream: Stream, head: CallHead, reports: SocketReports): Promise<void> {
     const acknowledgement = setTimeout(() => stream.acknowledge(), ACK_AFTER_MS);
     try {
       if (head.application) {
         const socket = await this.#applications.serve(stream, head);
-        if (socket !== undefined) void this.#dialBack(stream, head, socket);
+        if (socket !== undefined) void this.#dialBack(stream, head, socket, reports);
         return;
       }
       const headers = await this.#headersOf(head);
@@ -83,7 +84,7 @@ export class Calls {
         : this.#upgrade(stream, headers));
       stream.sendHead(headOf(answer));
       if (peer === undefined) void stream.sendBody(answer);
-      else void this.#dialBack(stream, head, peer);
+      else void this.#dialBack(stream, head, peer, reports);
     } catch (error) {
       const reason = encodeURIComponent((error as Error).message.toWellFormed());
       stream.sendHead({ status: 502, headers: [[FAILURE_HEADER, reason]] } satisfies ResponseHead);
@@ -139,7 +140,8 @@ export class Calls {
   }
 
   /** A WebSocket gets a connection of its own, because only then can the server apply backpressure to it. */
-  async #dialBack(stream: Stream, { ticket = '', application }: CallHead, peer: Duplex): Promise<void> {
+  async #dialBack(stream: Stream, head: CallHead, peer: Duplex, reports: SocketReports): Promise<void> {
+    const { ticket = '', application, takesReports } = head;
     const query = new URLSearchParams({ ticket, ...(application && { [APPLICATIONS_PARAMETER]: '' }) });
     const path = `${this.#upstream.prefix}${AGENT_PATH}/stream?${query}`;
     const headers = { ...credentialHeaders(this.#identity.state.credential.token), ...handshakeHeaders() };
@@ -148,7 +150,7 @@ export class Calls {
     try {
       const { answer, peer: socket } = await replyTo(outgoing);
       if (socket === undefined) throw new Error(`status ${answer.resume().statusCode}`);
-      joinWebSockets(socket, peer);
+      joinWebSockets(socket, peer, takesReports && reports);
     } catch (error) {
       peer.destroy();
       stream.reset(`its agent could not open a stream: ${(error as Error).message}`);

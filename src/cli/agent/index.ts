@@ -82,7 +82,7 @@ export async function runAgent(
   let refreshNow = new AbortController();
   const tunnel: TunnelOptions = {
     dial: (query) => upstream.dialTunnel(identity.state.credential.token, query),
-    serve: (stream, head) => void calls.serve(stream, head),
+    serve: (stream, head, reports) => void calls.serve(stream, head, reports),
     onConnect() {
       if (isReady) say('The tunnel is up.');
       else onReady(url, settings);

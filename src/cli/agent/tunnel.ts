@@ -12,6 +12,7 @@ import {
 import { Multiplexer, ProtocolError, type Stream } from '../../protocol/wire/multiplexer.ts';
 import { say } from '../shared/output.ts';
 import { backoffMs } from './backoff.ts';
+import { SocketReports } from './socket-reports.ts';
 
 /** A connection that lasted this long resets the backoff. */
 const STABLE_MS = 10_000;
@@ -19,7 +20,8 @@ const STABLE_MS = 10_000;
 export interface TunnelOptions {
   /** `query`: of the application tunnel. */
   dial(query?: string): WebSocket;
-  serve(stream: Stream, head: CallHead): void;
+  /** `reports`: of the call's connection. */
+  serve(stream: Stream, head: CallHead, reports: SocketReports): void;
   onConnect(): void;
   /** The server does not accept the credential. */
   onUnauthorized(): void;
@@ -30,8 +32,8 @@ export interface TunnelOptions {
 /** Runs until the signal is aborted. */
 export async function keepTunnel(options: TunnelOptions, signal: AbortSignal): Promise<void> {
   const serveOpening = applicationTunnel(options, signal);
-  const serve: TunnelOptions['serve'] = (stream, head) =>
-    head.opensApplications ? void serveOpening(stream, head.opensApplications) : options.serve(stream, head);
+  const serve: TunnelOptions['serve'] = (stream, head, reports) =>
+    head.opensApplications ? void serveOpening(stream, head.opensApplications) : options.serve(stream, head, reports);
   for (let failures = 0; !signal.aborted; failures++) {
     const { reason, openMs } = await connect({ ...options, serve }, signal);
     if (signal.aborted) return;
@@ -64,9 +66,10 @@ function applicationTunnel(options: TunnelOptions, signal: AbortSignal): (stream
 
 function connect(options: TunnelOptions, signal: AbortSignal): Promise<{ reason: string; openMs: number }> {
   const socket = options.dial();
+  const reports = new SocketReports((text) => socket.send(text));
   const multiplexer = new Multiplexer(
     (frame) => socket.send(frame),
-    (stream, head) => options.serve(stream, head as CallHead),
+    (stream, head) => options.serve(stream, head as CallHead, reports),
   );
   let reason: string | undefined;
   let openedAt: number | undefined;

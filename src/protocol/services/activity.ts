@@ -66,12 +66,12 @@ export function mergeIntervals(intervals: readonly Interval[], now: number): Int
 export interface UsageTotals {
   requests: number;
   writes: number;
-  /** These three are summed over the replicas. */
+  /** These three are summed over the replicas. `activeSeconds` also has the tunnels'. */
   replicaWrites: number;
   activeSeconds: number;
   storedByteSeconds: number;
   snapshotByteSeconds: number;
-  /** As the replicas have counted them, and the part of `replicaWrites` that this covers. */
+  /** As the replicas and tunnels have counted them, and the part of `replicaWrites` that this covers. */
   rowsWritten?: number;
   objectRequests?: number;
   rowsLoaded?: number;

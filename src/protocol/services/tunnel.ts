@@ -14,6 +14,27 @@ export const PING_INTERVAL_MS = 10_000;
 /** Either end gives up a connection that was silent for this long. */
 export const SILENCE_MS = 20_000;
 
+/** The agent sends it as text when the first WebSocket through a tunnel opens, when the last closes, and at intervals between. */
+export interface SocketReport {
+  isOpen: boolean;
+  /** In both directions, since the previous report. */
+  messages: number;
+}
+
+export const SOCKET_REPORT_MS = 30_000;
+/** More than an object can pass on between two reports. */
+const MAX_REPORTED_MESSAGES = 1_000_000;
+
+export const encodeSocketReport = ({ isOpen, messages }: SocketReport): string =>
+  `${isOpen ? 'open' : 'closed'} ${messages}`;
+
+/** Undefined for any other text. */
+export function parseSocketReport(text: string): SocketReport | undefined {
+  const [, state, messages] = /^(open|closed) (\d{1,16})$/.exec(text) ?? [];
+  if (state === undefined) return undefined;
+  return { isOpen: state === 'open', messages: Math.min(Number(messages), MAX_REPORTED_MESSAGES) };
+}
+
 /** The reason of a call that no agent has received, which may therefore go to another. */
 export const NOT_CONNECTED = 'its agent is not connected';
 /** Set on the object's response to such a call. */
@@ -86,6 +107,8 @@ export interface CallHead extends CallOptions {
   hasBody: boolean;
   /** For a WebSocket: the agent opens a second connection with this secret once the peer has accepted. */
   ticket?: string;
+  /** With a ticket: the object takes a {@link SocketReport}. That of an earlier release would close the tunnel. */
+  takesReports?: true;
 }
 
 export interface ResponseHead {

@@ -73,6 +73,8 @@ export interface Reading {
   generation?: number | undefined;
   footprint?: Footprint | undefined;
   transfer?: Transfer & { id: string };
+  /** What a Tunnel object has counted since its previous reading. It comes without the other parts. */
+  tunnel?: { id: string; billed: Billed };
   /** The rest comes from the Cluster controller. */
   identity?: ClusterIdentity;
   /** All writes of the first footprint are recent. */

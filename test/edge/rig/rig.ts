@@ -9,7 +9,8 @@
  * Where the model departs from Cloudflare, besides what that README lists:
  * - Memory is sampled, so a short peak can be missed. CPU time includes the rig's wrapper.
  * - An injected error never reaches the object.
- * - A cluster's own isolate is never evicted, has no limit on connections, and its CPU time is not billed.
+ * - A cluster's own isolate is never evicted, has no limit on connections, and its CPU time is not billed. Nor are
+ *   the WebSockets that it passes between a client and an agent.
  * - Module state survives an object's restart. `redeploy` closes all sockets, even in a deferred update.
  * - Namespaces offer only `getByName` and `jurisdiction`. Storage rules cover `storage.sql` and `storage.kv`.
  * - R2 has no latency or billing.

@@ -83,8 +83,10 @@ async function connect(
   const connected = Promise.withResolvers<true>();
   const tunnel: TunnelOptions = {
     dial: () => upstream.dialTunnel(state.credential.token),
-    serve: (stream, head) =>
-      isForStandIn(head, port) ? void calls.serve(stream, head) : stream.reset('this node serves only the doctor'),
+    serve: (stream, head, reports) =>
+      isForStandIn(head, port)
+        ? void calls.serve(stream, head, reports)
+        : stream.reset('this node serves only the doctor'),
     onConnect: () => connected.resolve(true),
     onUnauthorized: () => undefined,
     onSilence: () => upstream.reset(),

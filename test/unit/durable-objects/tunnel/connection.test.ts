@@ -15,7 +15,8 @@ function connect() {
     (stream) => calls.push(stream),
   );
   const socket = { readyState: WebSocket.OPEN, send: (frame: Uint8Array) => agent.receive(frame) };
-  const connection = new AgentConnection(socket as unknown as WebSocket, Date.now(), Date.now);
+  const usage = { messages: vi.fn(), awakeUntil: vi.fn() };
+  const connection = new AgentConnection(socket as unknown as WebSocket, Date.now(), Date.now, usage);
   return { connection, calls };
 }
 

@@ -10,8 +10,8 @@ afterEach(() => vi.unstubAllGlobals());
 test("a Tunnel object closes its agent's socket when it is told to", async () => {
   vi.stubGlobal('WebSocketRequestResponsePair', class {});
   const socket = { readyState: WebSocket.OPEN, deserializeAttachment: Date.now, close: vi.fn() };
-  const state = { setWebSocketAutoResponse: vi.fn(), getWebSockets: () => [socket] };
-  const tunnel = new Tunnel(state as unknown as DurableObjectState, {});
+  const state = { id: {}, setWebSocketAutoResponse: vi.fn(), getWebSockets: () => [socket] };
+  const tunnel = new Tunnel(state as unknown as DurableObjectState, {} as Bindings);
   expect((await tunnel.fetch(new Request('http://tunnel/disconnect?reason=revoked'))).status).toBe(204);
   expect(socket.close).toHaveBeenCalledWith(expect.any(Number), 'revoked');
 });

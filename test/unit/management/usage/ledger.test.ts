@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Ledger } from '../../../../durable-objects/telemetry/ledger.ts';
+import type { Billed } from '../../../../src/protocol/services/object-usage.ts';
 import type { Reading } from '../../../../src/protocol/services/usage.ts';
 import { MemoryKv } from './support.ts';
 
@@ -37,6 +38,14 @@ test('the meters of all generations add up', () => {
   for (const [requests, generation] of [[7], [2, 1], [8], [2, 1], [3, 1]])
     record('2026-03-01', { ...owned('ann'), ...served(requests!), generation });
   expect(entries('2026-03-02')).toMatchObject([{ totals: { requests: 11 } }]);
+});
+
+test("a tunnel's reading adds to the replicas' counts, also after the deletion", () => {
+  const { record, entries } = ledgerOver();
+  const footprint = { ...wrote(1).footprint, billed: { 'main/1/0': [5, 1, 2, 0] as Billed } };
+  record('2026-03-01', { ...owned('ann'), footprint, deleted: true });
+  for (const id of ['x', 'y', 'x']) record('2026-03-01', { tunnel: { id, billed: [0, 60, 10, 0] } });
+  expect(entries('2026-03-02')).toMatchObject([{ totals: { rowsWritten: 5, activeSeconds: 121, objectRequests: 22 } }]);
 });
 
 test('a transfer counts once, also before the owner is known, and a copied record is a write of one replica', () => {
