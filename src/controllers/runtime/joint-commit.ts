@@ -29,11 +29,14 @@ const MAX_BYTES = 512 << 10;
 /** Makes one write with the client that it is given. It must reject if that fails and others depend on it. */
 export type Send = (client: ControllerClient) => Promise<unknown>;
 
-interface Member {
+/** Says what to keep of an operation. Its value can be large, and a run can make hundreds. */
+export type Summarize<Summary> = (operation: Operation) => Summary[];
+
+interface Member<Summary = unknown> {
   /** The members that must commit if this one is to. */
   needs: readonly Member[];
   /** Of its latest proposal. */
-  operations: Operation[];
+  summaries?: Summary[];
   hasCommitted: boolean;
   hasEnded: boolean;
   /** Resolves when its call has ended, with the error if there is one. */
@@ -55,29 +58,33 @@ const bytesOf = ({ operations }: Batch): number =>
 /** Policy has a group commit of its own, and a batch across shards is not atomic. */
 const isPlain = (batch: Batch): boolean => !keysOf(batch).some((key) => isPolicyKey(key) || mayLeaveMain(key));
 
-export class JointCommit {
+export class JointCommit<Summary = unknown> {
   readonly #cluster: ControllerClient;
-  readonly #members: Member[] = [];
+  readonly #summarize: Summarize<Summary>;
+  readonly #members: Member<Summary>[] = [];
   #held: Held[] = [];
   #bytes = 0;
   /** False once writes had to be sent early, until the next {@link flush}. */
   #holds = true;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  private constructor(cluster: ControllerClient) {
-    this.#cluster = cluster;
+  private constructor(cluster: ControllerClient, summarize: Summarize<Summary>) {
+    [this.#cluster, this.#summarize] = [cluster, summarize];
   }
 
   /** Runs `body`, and commits the writes that it has added, even if it throws. Then throws as {@link flush} does. */
-  static run<T>(cluster: ControllerClient, body: (commit: JointCommit) => Promise<T>): Promise<T> {
-    const commit = new JointCommit(cluster);
+  static run<T, Summary = never>(
+    cluster: ControllerClient,
+    body: (commit: JointCommit<Summary>) => Promise<T>,
+    summarize: Summarize<Summary> = () => [],
+  ): Promise<T> {
+    const commit = new JointCommit(cluster, summarize);
     return body(commit).finally(() => commit.flush());
   }
 
-  /** By key, the last operation of the writes so far. A server in another isolate shows none. */
-  get operations(): Map<string, Operation> {
-    const all = this.#members.flatMap(({ operations }) => operations);
-    return new Map(all.flatMap((one) => ('key' in one ? [[one.key, one]] : [])));
+  /** Of the writes so far. A server in another isolate shows none. */
+  get summaries(): Summary[] {
+    return this.#members.flatMap(({ summaries = [] }) => summaries);
   }
 
   /** Resolves once the write is admitted and held, or else ends as `send` does. */
@@ -101,11 +108,11 @@ export class JointCommit {
 
   async #start(send: Send, needs: readonly Member[]): Promise<void> {
     const [held, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<Awaited<Member['ended']>>()];
-    const member: Member = { needs, operations: [], hasCommitted: false, hasEnded: false, ended: ended.promise };
+    const member: Member<Summary> = { needs, hasCommitted: false, hasEnded: false, ended: ended.promise };
     const gate: WriteGate = async (batch, policyRevision, propose) => {
       if (member.hasCommitted || batch.operations.length === 0) return propose(batch, policyRevision);
-      const isFirst = member.operations.length === 0;
-      member.operations = batch.operations;
+      const isFirst = member.summaries === undefined;
+      member.summaries = batch.operations.flatMap(this.#summarize);
       const entry: Held = { member, batch, policyRevision, propose, settle: Promise.withResolvers() };
       const isHeld = isFirst && this.#hold(entry);
       if (isHeld) held.resolve();

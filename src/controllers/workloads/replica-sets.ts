@@ -24,7 +24,15 @@ import {
   podFromTemplate,
   tooManyPods,
 } from './pods.ts';
-import { type Counts, claimReplicas, countsAfter, type Replicas, readCrowding } from './replica-state.ts';
+import {
+  type Counts,
+  claimReplicas,
+  countsAfter,
+  type PodWrite,
+  podWrites,
+  type Replicas,
+  readCrowding,
+} from './replica-state.ts';
 
 /** So many pods stay decoded in the store until the scheduler and the simulated kubelets have had them. */
 const CREATES_PER_RUN = 64;
@@ -92,22 +100,19 @@ async function sync(
     const status = statusOf(cluster, set, counts, failure);
     await tryWrite(cluster, set, component, () => client.updateStatus(resource, set, status));
   };
+  const write = async (commit: JointCommit<PodWrite>): Promise<void> => {
+    const { failure, surplus = [] } = await scale(cluster, set, component, own, commit);
+    const counts = countsAfter(set, own, surplus, commit.summaries, cluster.now);
+    await commit.addDependent((client) => report(client, counts, failure));
+  };
   const { next } = own.availability(cluster.now);
   try {
-    await JointCommit.run(cluster, async (commit) => {
-      const { failure, surplus = [] } = await scale(cluster, set, component, own, commit);
-      const counts = countsAfter(set, own, surplus, commit.operations, cluster.now);
-      await commit.addDependent((client) => report(client, counts, failure));
-    });
+    await JointCommit.run(cluster, write, (operation) => podWrites(set, operation));
   } catch (error) {
     // A pod that was admitted at first has been rejected, and has taken the status with it.
     if (!isRejection(error)) throw error;
     const verb = own.active < int(at(set, 'spec', 'replicas')) ? 'create' : 'delete';
-    await report(
-      cluster,
-      countsAfter(set, own, [], new Map(), cluster.now),
-      podFailure(component, verb, error.message),
-    );
+    await report(cluster, countsAfter(set, own, [], [], cluster.now), podFailure(component, verb, error.message));
   }
   return againIn(Math.max(0, next - cluster.now));
 }

@@ -86,24 +86,36 @@ export class Replicas {
 /** What a set's status counts. */
 export type Counts = Pick<Replicas, 'active' | 'ready' | 'fullyLabeled' | 'terminating'> & { available: number };
 
-/** The counts once these operations have committed, which create pods or delete some of the `surplus`. */
+/** A write of a pod. Without `after`, the pod is gone or is not the set's. */
+export interface PodWrite {
+  key: string;
+  after: Replica | undefined;
+}
+
+export function podWrites(set: KubeObject, operation: Operation): PodWrite[] {
+  const { namespace = '', uid } = set.metadata;
+  if (!('key' in operation) || !operation.key.startsWith(collectionPrefix(pods, namespace, []))) return [];
+  const pod = operation.type === 'put' && decodeStored({ ...operation, createRevision: 0, modRevision: 0 });
+  const isOwn =
+    pod && controllerOf(pod)?.uid === uid && matchesLabelSelector(selectorOf(set), pod.metadata.labels ?? {});
+  return [{ key: operation.key, after: isOwn ? replicaOf(set, pod) : undefined }];
+}
+
+/** The counts once these writes have committed, which create pods or delete some of the `surplus`. */
 export function countsAfter(
   set: KubeObject,
   own: Replicas,
   surplus: readonly KubeObject[],
-  operations: ReadonlyMap<string, Operation>,
+  writes: readonly PodWrite[],
   now: number,
 ): Counts {
-  const { namespace = '', uid } = set.metadata;
-  const before = new Map(surplus.map((pod) => [keyOf(pods, namespace, pod.metadata.name!), pod]));
+  const before = new Map(surplus.map((pod) => [keyOf(pods, set.metadata.namespace!, pod.metadata.name!), pod]));
   const [added, removed] = [new Replicas(false), new Replicas(false)];
-  for (const [key, operation] of operations) {
-    if (!key.startsWith(collectionPrefix(pods, namespace, []))) continue;
+  // A deletion writes its pod twice.
+  for (const [key, after] of new Map(writes.map(({ key, after }) => [key, after]))) {
     const old = before.get(key);
     if (old) removed.count(replicaOf(set, old), 1);
-    const pod = operation.type === 'put' && decodeStored({ ...operation, createRevision: 0, modRevision: 0 });
-    if (pod && controllerOf(pod)?.uid === uid && matchesLabelSelector(selectorOf(set), pod.metadata.labels ?? {}))
-      added.count(replicaOf(set, pod), 1);
+    if (after) added.count(after, 1);
   }
   const total = (count: (replicas: Replicas) => number): number => count(own) + count(added) - count(removed);
   return {

@@ -50,8 +50,6 @@ export interface Update {
 export interface Plan {
   create?: KubeObject | undefined;
   updates: Update[];
-  /** Gives the current set the room that `updates` make, so it requires all of them. */
-  refill?: Update | undefined;
   status: JsonObject;
   /** Whether the counts in the status are about to change, because a set has yet to act on its size. */
   isTransient: boolean;
@@ -73,23 +71,18 @@ class Draft {
   readonly #limits: Limits;
   readonly #before: Sets;
   readonly #byName: Map<string, SetSummary>;
-  #current: string | undefined;
+  created: SetSummary | undefined;
 
   constructor(sets: Sets, limits: Limits) {
     this.#before = sets;
     this.#byName = new Map(allOf(sets).map((set) => [set.name, set]));
     this.#limits = limits;
-    this.#current = sets.current?.name;
   }
 
   get sets(): Sets {
-    const current = this.#current === undefined ? undefined : this.#byName.get(this.#current);
-    return { current, old: this.#before.old.map(({ name }) => this.#byName.get(name)!) };
-  }
-
-  create(current: SetSummary): void {
-    this.#current = current.name;
-    this.#byName.set(current.name, current);
+    const { current, old } = this.#before;
+    const latest = ({ name }: SetSummary): SetSummary => this.#byName.get(name)!;
+    return { current: current ? latest(current) : this.created, old: old.map(latest) };
   }
 
   update(name: string, change: (set: SetSummary) => Partial<SetSummary>): void {
@@ -117,28 +110,26 @@ class Draft {
   }
 }
 
-/** Takes the steps towards the template that need no pod to change. */
-function rollOut({ deployment, hasOldPods }: Observed, limits: Limits, draft: Draft): Pick<Plan, 'create' | 'refill'> {
+/**
+ * Takes one step towards the template. Returns a ReplicaSet to create. The room that a scale-down makes is filled only by
+ * the next step: sets act side by side, so the new pods could otherwise start before the old ones are deleted.
+ */
+function rollOut({ deployment, hasOldPods }: Observed, limits: Limits, draft: Draft): KubeObject | undefined {
   const { current, old } = draft.sets;
   if (!limits.isRolling) {
     const mayHavePods = (set: SetSummary): boolean => !set.isObserved || int(set.status.replicas) > 0;
-    if (draft.resize(toZero(old)) || hasOldPods || old.some(mayHavePods)) return {};
+    if (draft.resize(toZero(old)) || hasOldPods || old.some(mayHavePods)) return undefined;
   }
   const replicas = scaleUp(limits, current?.replicas ?? 0, old);
-  if (current !== undefined && replicas !== current.replicas) {
-    draft.resize([{ set: current, replicas }]);
-    return {};
+  if (current === undefined) {
+    const annotations = currentAnnotations(deployment, sizeAnnotations(limits), old);
+    const create = newReplicaSet(deployment, replicas, annotations);
+    draft.created = summarize(deployment, create);
+    draft.resize(scaleDown(limits, draft.created, old));
+    return create;
   }
-  const create =
-    current === undefined
-      ? newReplicaSet(deployment, replicas, currentAnnotations(deployment, sizeAnnotations(limits), old))
-      : undefined;
-  if (create !== undefined) draft.create(summarize(deployment, create));
-  const set = draft.sets.current!;
-  if (!draft.resize(scaleDown(limits, set, old))) return { create };
-  const refilled = scaleUp(limits, replicas, draft.sets.old);
-  const isRefilled = refilled !== replicas && draft.resize([{ set, replicas: refilled }]);
-  return { create, refill: isRefilled ? draft.updates.pop() : undefined };
+  draft.resize(replicas === current.replicas ? scaleDown(limits, current, old) : [{ set: current, replicas }]);
+  return undefined;
 }
 
 export function plan(observed: Observed): Plan {
@@ -167,12 +158,12 @@ export function plan(observed: Observed): Plan {
     return finish({ deletes: expiredSets(deployment, draft.sets.old) });
   }
   if (wasScaled(limits, sets) && resized()) return finish();
-  const { create, refill } = rollOut(observed, limits, draft);
+  const create = rollOut(observed, limits, draft);
   const message = `Created new replica set "${create?.metadata.name}"`;
   const started = create
     ? withProgress(deployment, before, { status: 'True', reason: 'NewReplicaSetCreated', message }, now)
     : before;
   const status = withRollout(deployment, withCounts(deployment, started, draft.sets, observed), draft.sets, now);
   const deletes = isComplete(deployment, status) ? expiredSets(deployment, draft.sets.old) : [];
-  return finish({ create, refill, status, deletes, due: deadlineOf(deployment, status) });
+  return finish({ create, status, deletes, due: deadlineOf(deployment, status) });
 }

@@ -160,7 +160,7 @@ async function report(
 async function updateSets(
   cluster: ControllerClient,
   deployment: KubeObject,
-  { updates, refill }: Plan,
+  { updates }: Plan,
   writer: SetWriter,
 ): Promise<boolean> {
   const send = async (ofOneSet: readonly Update[]): Promise<void> => {
@@ -168,7 +168,6 @@ async function updateSets(
   };
   const errors = await attemptAll([...Map.groupBy(updates, ({ to }) => to.name).values()], send);
   const isRenumbered = !errors.some(({ item }) => item[0]!.to.hasTemplate);
-  if (errors.length === 0 && refill !== undefined) errors.push(...(await attemptAll([[refill]], send)));
   for (const { error } of errors) {
     // After a lost race the status would be outdated too.
     if (!isRejection(error)) throw error;

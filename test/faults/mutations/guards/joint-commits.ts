@@ -3,7 +3,7 @@ import type { Guard } from '../guards.ts';
 const TESTS = 'test/unit/controllers/workloads/joint-commits.test.ts';
 const [SET, UPDATE] = [`${TESTS} > a ReplicaSet`, `${TESTS} > a rolling update`];
 const ROUNDS =
-  'test/unit/controllers/workloads/commit-rounds.test.ts > 20 pods are installed in 8 rounds and rolled out in 18, without a conflict';
+  'test/unit/controllers/workloads/commit-rounds.test.ts > 20 pods are installed in 8 rounds and rolled out in 20, without a conflict';
 const COMMIT = 'src/controllers/runtime/joint-commit.ts';
 const WRITES = 'src/controllers/workloads/deployments/writes.ts';
 
@@ -13,7 +13,7 @@ export const guards: Guard[] = [
     file: COMMIT,
     find: 'if (member.needs.every(({ hasCommitted }) => hasCommitted)) return',
     replace: 'if (true) return',
-    test: `${UPDATE} > keeps its surge if the old set changes before its scale-down commits`,
+    test: `${UPDATE} > gives up no old pod if the new set is rejected after it was held`,
   },
   {
     guard: 'a joined batch commits only under the policy that admitted its writes',
@@ -72,11 +72,11 @@ export const guards: Guard[] = [
     test: `${SET} > still deletes pods when storage is full`,
   },
   {
-    guard: 'the new set grows only into room that was made',
-    file: WRITES,
-    find: 'errors.length === 0 && refill',
-    replace: 'refill',
-    test: `${UPDATE} > keeps its surge if the scale-down is rejected`,
+    guard: 'a run keeps only summaries of its writes',
+    file: COMMIT,
+    find: 'member.summaries = batch.operations.flatMap(this.#summarize);',
+    replace: 'member.summaries = Object.assign(batch.operations.flatMap(this.#summarize), { batch });',
+    test: `${SET} > keeps no operation that has committed`,
   },
   {
     guard: 'old pods are given up only for a set that exists',

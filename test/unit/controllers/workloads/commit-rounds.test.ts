@@ -9,7 +9,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('20 pods are installed in 8 rounds and rolled out in 18, without a conflict', async () => {
+test('20 pods are installed in 8 rounds and rolled out in 20, without a conflict', async () => {
   const cluster = await workloadCluster({ simulatedNodes: 3 });
   await cluster.pass(2_000);
   const service = { selector: { app: 'web' }, ports: [{ port: 80 }] };
@@ -31,5 +31,5 @@ test('20 pods are installed in 8 rounds and rolled out in 18, without a conflict
   const changed = { spec: { template: { metadata: { annotations: { version: '2' } } } } };
   const rollout = await quorum.rounds(() => cluster.api.mergePatch(`${APPS}/deployments/web`, changed));
   expect(await stored()).toMatchObject({ ...complete, observedGeneration: 2 });
-  expect({ install, rollout, conflicts: quorum.conflicts }).toEqual({ install: 8, rollout: 18, conflicts: 0 });
+  expect({ install, rollout, conflicts: quorum.conflicts }).toEqual({ install: 8, rollout: 20, conflicts: 0 });
 });

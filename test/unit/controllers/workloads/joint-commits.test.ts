@@ -1,4 +1,7 @@
 /** The writes of one decision share a proposal, and a dependent one never commits without those before it. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { DirectRequest } from '../../../../src/apiserver/request/direct.ts';
 import { HOLD_MS } from '../../../../src/controllers/runtime/joint-commit.ts';
@@ -28,6 +31,8 @@ let cluster: Cluster;
 let commits: string[][];
 /** The sum of the sets' sizes after each commit. */
 let totals: number[];
+/** The most pods that existed at once, without the terminating ones. */
+let mostPods: number;
 /** Runs in place of the next proposal that writes several objects. */
 let onJoined: ((batch: Batch, send: () => Promise<ProposeResult>) => Promise<ProposeResult>) | undefined;
 
@@ -39,13 +44,13 @@ const resourcesOf = (batch: Batch) => [...new Set(keysOf(batch))].map((key) => k
 async function start(settings = {}) {
   cluster = await workloadCluster(settings);
   await cluster.pass(2_000);
-  [commits, totals, onJoined, ignoresHoldTime] = [[], [], undefined, true];
+  [commits, totals, mostPods, onJoined, ignoresHoldTime] = [[], [], 0, undefined, true];
   const { setTimeout: later } = globalThis;
   vi.spyOn(globalThis, 'setTimeout').mockImplementation((callback, ms) =>
     later(callback, ms === HOLD_MS && ignoresHoldTime ? 60_000 : ms),
   );
   const propose = cluster.keyspace.propose.bind(cluster.keyspace);
-  const sizes = new Map<string, number>();
+  const [sizes, pods] = [new Map<string, number>(), new Set<string>()];
   vi.spyOn(cluster.keyspace, 'propose').mockImplementation(async (batch, policy) => {
     const resources = resourcesOf(batch);
     const send = async () => {
@@ -53,8 +58,14 @@ async function start(settings = {}) {
       if (!result.ok || !resources.some((one) => /pods|replicasets|deployments/.test(one))) return result;
       commits.push(resources);
       for (const one of batch.operations) {
-        if (one.type !== 'put' || !one.key.includes('/replicasets/')) continue;
-        sizes.set(one.key, JSON.parse(new TextDecoder().decode(one.value)).spec.replicas);
+        if (one.type !== 'put' || !/\/(pods|replicasets)\//.test(one.key)) continue;
+        const { metadata, spec } = JSON.parse(new TextDecoder().decode(one.value));
+        if (one.key.includes('/pods/')) {
+          pods[metadata.deletionTimestamp ? 'delete' : 'add'](one.key);
+          mostPods = Math.max(mostPods, pods.size);
+          continue;
+        }
+        sizes.set(one.key, spec.replicas);
         totals.push([...sizes.values()].reduce((sum, size) => sum + size));
       }
       return result;
@@ -175,6 +186,29 @@ describe('a ReplicaSet', () => {
     expect((await status()).replicas).toBe(12);
   });
 
+  test('keeps no operation that has committed', async () => {
+    await createSet(40, { containers: [{ name: 'c', image: 'i', args: ['x'.repeat(100 << 10)] }] });
+    await cluster.settle();
+    await cluster.api.mergePatch(SET, { spec: { replicas: 0 } });
+    vi.mocked(cluster.keyspace.propose).mockRestore();
+    setFlagsFromString('--expose-gc');
+    const propose = cluster.keyspace.propose.bind(cluster.keyspace);
+    const sent: WeakRef<object>[] = [];
+    let kept: number | undefined;
+    cluster.keyspace.propose = async (batch, policy) => {
+      if (resourcesOf(batch).includes('replicasets') && kept === undefined) {
+        await nextTurn();
+        runInNewContext('gc')();
+        kept = sent.filter((one) => one.deref() !== undefined).length;
+      }
+      if (resourcesOf(batch).includes('pods')) sent.push(new WeakRef(batch.operations[0]!));
+      return propose(batch, policy);
+    };
+    await cluster.settle();
+    expect(sent.length).toBeGreaterThan(30);
+    expect(kept).toBeLessThan(3);
+  });
+
   test('does not send its pods again after an unknown outcome', async () => {
     await createSet(2);
     onJoined = (_, send) => send().then(() => Promise.reject(new OutcomeUnknownError('no response')));
@@ -213,30 +247,56 @@ describe('a rolling update', () => {
     await cluster.settle();
   });
 
-  test('takes the steps that upstream takes, and resizes both sets in one proposal', async () => {
+  test('creates the new set and shrinks the old one in one proposal', async () => {
+    commits = [];
     await update();
     await cluster.settle();
-    const steps = (await cluster.events()).flatMap((one) => /^ScalingReplicaSet: .* (from .*)/.exec(one)?.[1] ?? []);
-    const expected = ['0 to 8', '0 to 2', '8 to 6', '2 to 4', '6 to 2', '4 to 8', '2 to 0'];
-    expect(steps.sort()).toEqual(expected.map((step) => `from ${step}`).sort());
-    expect(commits.filter((one) => one.filter((resource) => resource === 'replicasets').length === 2)).toHaveLength(2);
-    expect(Math.max(...totals)).toBe(10);
+    expect(commits.slice(0, 2)).toEqual([['deployments'], ['replicasets', 'replicasets', 'deployments']]);
+    expect(await sizes()).toEqual([0, 8]);
+  });
+
+  test.each([
+    [2, 2],
+    [0, 3],
+  ])('never has more pods than a surge of %i allows', async (maxSurge, maxUnavailable) => {
+    await cluster.api.mergePatch(DEPLOYMENT, { spec: { strategy: { rollingUpdate: { maxSurge, maxUnavailable } } } });
+    await cluster.settle();
+    await update();
+    await cluster.settle();
+    expect([Math.max(...totals), mostPods, await sizes()]).toEqual([8 + maxSurge, 8 + maxSurge, [0, 8]]);
   });
 
   test('keeps its surge if the old set changes before its scale-down commits', async () => {
     const { metadata } = await oldSet();
-    const disturb: typeof onJoined = async (batch, send) => {
-      if (resourcesOf(batch).filter((one) => one === 'replicasets').length < 2 || totals.at(-1) === 8)
-        onJoined = disturb;
-      else await cluster.api.mergePatch(`${SETS}/${metadata.name}`, { metadata: { labels: { a: 'b' } } });
-      return send();
-    };
-    onJoined = disturb;
+    const label = { metadata: { labels: { a: 'b' } } };
+    onJoined = (_, send) => cluster.api.mergePatch(`${SETS}/${metadata.name}`, label).then(send);
     await update();
     await cluster.settle();
     await cluster.pass(5_000);
     expect((await oldSet()).metadata.labels.a).toBe('b');
     expect([Math.max(...totals), await sizes()]).toEqual([10, [0, 8]]);
+  });
+
+  test('keeps its surge if admission undoes the scale-down', async () => {
+    const rule = { apiGroups: ['apps'], apiVersions: ['*'], operations: ['UPDATE'], resources: ['replicasets'] };
+    const expression = '[JSONPatch{op: "replace", path: "/spec/replicas", value: oldObject.spec.replicas}]';
+    await cluster.api.create(`${ADMISSION}/mutatingadmissionpolicies`, {
+      metadata: { name: 'keep' },
+      spec: {
+        matchConstraints: { resourceRules: [rule] },
+        matchConditions: [{ name: 'shrinks', expression: 'object.spec.replicas < oldObject.spec.replicas' }],
+        reinvocationPolicy: 'Never',
+        mutations: [{ patchType: 'JSONPatch', jsonPatch: { expression } }],
+      },
+    });
+    await cluster.api.create(`${ADMISSION}/mutatingadmissionpolicybindings`, {
+      metadata: { name: 'keep' },
+      spec: { policyName: 'keep' },
+    });
+    await update();
+    await cluster.settle();
+    await cluster.pass(5_000);
+    expect([mostPods, await sizes()]).toEqual([10, [2, 8]]);
   });
 
   test('keeps its surge if the scale-down is rejected', async () => {
