@@ -20,6 +20,7 @@ import {
 } from './revisions.ts';
 import {
   followSize,
+  hasUndeletedPods,
   type Limits,
   limitsOf,
   type Resize,
@@ -110,10 +111,7 @@ class Draft {
   }
 }
 
-/**
- * Takes one step towards the template. Returns a ReplicaSet to create. The room that a scale-down makes is filled only by
- * the next step: sets act side by side, so the new pods could otherwise start before the old ones are deleted.
- */
+/** Takes one step towards the template. Returns a ReplicaSet to create. */
 function rollOut({ deployment, hasOldPods }: Observed, limits: Limits, draft: Draft): KubeObject | undefined {
   const { current, old } = draft.sets;
   if (!limits.isRolling) {
@@ -131,6 +129,10 @@ function rollOut({ deployment, hasOldPods }: Observed, limits: Limits, draft: Dr
   draft.resize(replicas === current.replicas ? scaleDown(limits, current, old) : [{ set: current, replicas }]);
   return undefined;
 }
+
+/** During a rolling update, new pods would exceed `maxSurge` if they came before the deletions of the last step. */
+const isStepPending = ({ isRolling }: Limits, sets: Sets): boolean =>
+  isRolling && sets.current !== undefined && sets.old.some(hasUndeletedPods);
 
 export function plan(observed: Observed): Plan {
   const { deployment, sets, now } = observed;
@@ -157,7 +159,7 @@ export function plan(observed: Observed): Plan {
     resized();
     return finish({ deletes: expiredSets(deployment, draft.sets.old) });
   }
-  if (wasScaled(limits, sets) && resized()) return finish();
+  if (isStepPending(limits, sets) || (wasScaled(limits, sets) && resized())) return finish();
   const create = rollOut(observed, limits, draft);
   const message = `Created new replica set "${create?.metadata.name}"`;
   const started = create

@@ -59,6 +59,10 @@ export const toZero = (sets: readonly SetSummary[]): Resize[] =>
 export const wasScaled = ({ desired }: Limits, sets: Sets): boolean =>
   allOf(sets).some((set) => hasReplicas(set) && (numberIn(set.annotations, DESIRED_REPLICAS) ?? desired) !== desired);
 
+/** Whether a set has yet to act on a scale-down. */
+export const hasUndeletedPods = (set: SetSummary): boolean =>
+  !set.isObserved && int(set.status.replicas) > set.replicas;
+
 /** The size of the current set, which has `replicas` now. */
 export function scaleUp(limits: Limits, replicas: number, old: readonly SetSummary[]): number {
   if (!limits.isRolling) return limits.desired;

@@ -4,6 +4,7 @@ const TESTS = 'test/unit/controllers/workloads/joint-commits.test.ts';
 const [SET, UPDATE] = [`${TESTS} > a ReplicaSet`, `${TESTS} > a rolling update`];
 const ROUNDS =
   'test/unit/controllers/workloads/commit-rounds.test.ts > 20 pods are installed in 8 rounds and rolled out in 20, without a conflict';
+const HANGS = `${UPDATE} > starts no further pod while the deletions of its old set hang, and shows its counts`;
 const COMMIT = 'src/controllers/runtime/joint-commit.ts';
 const WRITES = 'src/controllers/workloads/deployments/writes.ts';
 
@@ -90,7 +91,14 @@ export const guards: Guard[] = [
     file: 'src/controllers/runtime/advisory-locks.ts',
     find: 'within(MAX_WAIT_MS,',
     replace: 'within(Infinity,',
-    test: `${UPDATE} > goes on while a run of its old set hangs, and shows postponed counts within a second`,
+    test: HANGS,
+  },
+  {
+    guard: 'a rolling update takes no step before the deletions of the last one',
+    file: 'src/controllers/workloads/deployments/plan.ts',
+    find: 'isStepPending(limits, sets) || ',
+    replace: '',
+    test: HANGS,
   },
   {
     guard: 'a set and its Deployment take turns',

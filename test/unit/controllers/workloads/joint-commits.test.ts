@@ -329,20 +329,24 @@ describe('a rolling update', () => {
     expect([Math.max(...totals), await sizes()]).toEqual([10, [0, 8]]);
   });
 
-  test('goes on while a run of its old set hangs, and shows postponed counts within a second', async () => {
+  test('starts no further pod while the deletions of its old set hang, and shows its counts', async () => {
     ignoresHoldTime = false;
     const webhook = Promise.withResolvers<void>();
     cluster.intercept = ({ method }) => (method === 'DELETE' ? webhook.promise : undefined);
     await update();
     const settled = cluster.settle();
-    const updated = async () => {
+    const available = async () => {
       await cluster.pass(1_000);
-      return (await cluster.find(DEPLOYMENT)).status.updatedReplicas;
+      return (await cluster.find(DEPLOYMENT)).status.availableReplicas;
     };
-    await expect.poll(updated, { timeout: 10_000 }).toBe(4);
+    await expect.poll(available, { timeout: 10_000 }).toBe(10);
+    expect(await sizes()).toEqual([2, 6]);
     cluster.intercept = undefined;
     webhook.resolve();
     await settled;
+    await expect.poll(() => cluster.settle().then(sizes)).toEqual([0, 8]);
+    await cluster.settle();
+    expect(mostPods).toBe(10);
   });
 });
 
