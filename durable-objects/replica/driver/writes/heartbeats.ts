@@ -1,6 +1,7 @@
 /**
- * Recognizes a *heartbeat*: an update that a timer repeats, such as a status with a new timestamp. It keeps the object's
- * size, gives the controllers no work, and comes as long after the last update as that came after the one before.
+ * Recognizes a *heartbeat*: an update of a pod or node that a timer repeats, such as a status with a new timestamp. It
+ * keeps the object's size, gives the controllers no work, and comes as long after the last update as that came after
+ * the one before.
  */
 
 import { type BatchCommand, stampOf } from '../../../../src/protocol/storage/commands.ts';
@@ -9,6 +10,8 @@ import { HEADER, metaOf } from '../../../../src/protocol/storage/records.ts';
 import type { StateMachine } from '../../../keyspace/state.ts';
 import type { Version } from '../../../keyspace/storage.ts';
 
+/** What kubelets report on. A periodic update of anything else may be that of a script that waits for it. */
+const PREFIXES = ['pods/', 'minions/'].map((resource) => REGISTRY_PREFIX + resource);
 const MIN_PERIOD_MS = 5_000;
 /** By how much two periods may differ. Stamps are in whole seconds. */
 const JITTER = { ms: 1_000, share: 1 / 20 };
@@ -35,7 +38,7 @@ export class Heartbeats {
 }
 
 function replacedByHeartbeat({ operations: [put], proposal }: BatchCommand, state: StateMachine): Version | undefined {
-  if (put?.type !== 'put' || put.work.length > 0 || !put.key.startsWith(REGISTRY_PREFIX)) return undefined;
+  if (put?.type !== 'put' || put.work.length > 0 || !PREFIXES.some((one) => put.key.startsWith(one))) return undefined;
   const current = state.get(put.key);
   if (!current?.proposal || current.previous === 0 || current.record.length !== HEADER + put.body.length)
     return undefined;
@@ -46,7 +49,5 @@ function replacedByHeartbeat({ operations: [put], proposal }: BatchCommand, stat
   return Math.abs(period - earlierPeriod) <= JITTER.ms + period * JITTER.share ? current : undefined;
 }
 
-/** A replica is not told who writes. It assumes a pod's node, and otherwise one writer for each resource or API group. */
-function writerOf({ key, record }: Version): string {
-  return metaOf(record).fields['spec.nodeName'] || key.slice(0, key.indexOf('/', REGISTRY_PREFIX.length));
-}
+/** A replica is not told who writes. It assumes a pod's node, and one writer for all other objects. */
+const writerOf = ({ record }: Version): string => metaOf(record).fields['spec.nodeName'] ?? '';

@@ -110,9 +110,9 @@ export const guards: Guard[] = [
     test: ONLY_HEARTBEATS,
   },
   {
-    guard: "an update of the server's own records never waits",
+    guard: 'only the updates of pods and nodes wait as heartbeats',
     file: HEARTBEATS,
-    find: ' || !put.key.startsWith(REGISTRY_PREFIX)',
+    find: ' || !PREFIXES.some((one) => put.key.startsWith(one))',
     replace: '',
     test: ONLY_HEARTBEATS,
   },

@@ -156,12 +156,15 @@ describe('an update', () => {
       ['in a fast loop', [3, 3], POD, {}],
       ['of another size', [60, 60], POD, { bytes: 101 }],
       ['with work', [60, 60], POD, { work: [{ loop: 'garbage-collector', item: 'a' }] }],
+      ['of a node', [60, 60], { key: '/registry/minions/a' }, {}],
+      ['of policy', [60, 60], { key: '/registry/validatingwebhookconfigurations/a' }, {}],
+      ['of a custom resource', [60, 60], { key: '/registry/example.com/widgets/a/1' }, {}],
       ['of no object', [60, 60], { key: '/gunwale/a' }, {}],
     ];
     const waiting: string[] = [];
     for (const [name, pauses, update, change] of cases)
       if ((await waits(pauses, [update], change))[0]) waiting.push(name);
-    expect(waiting).toEqual(['a heartbeat']);
+    expect(waiting).toEqual(['a heartbeat', 'of a node']);
   });
 
   it('waits again in its next period', async () => {
@@ -173,8 +176,8 @@ describe('an update', () => {
       POD,
       { key: '/registry/pods/a/2', node: 'a' },
       { key: '/registry/pods/a/3', node: 'b' },
-      { key: '/registry/example.com/widgets/a/1' },
-      { key: '/registry/example.com/gadgets/b/2' },
+      { key: '/registry/minions/a' },
+      { key: '/registry/minions/b' },
     ];
     expect(await waits([120, 120], updates)).toEqual([true, false, true, true, false]);
   });
