@@ -15,7 +15,8 @@
 //
 // `lifecycle` saves, restores, clones, moves, purges and recovers clusters of one or two shards, and fills their quota,
 // while any party crashes after any message. It runs the storage and management code, but not the API server, the
-// cluster controller or encryption. Old members return after a recovery only while the network is reliable.
+// cluster controller or encryption, and no restore gives up a shard. Old members return after a recovery only while the
+// network is reliable.
 
 import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

@@ -15,7 +15,13 @@ import type { KeyspaceView } from '../../../../src/keyspace/shared/view.ts';
 import type { ManagedCluster } from '../../../../src/management/operations.ts';
 import type { Bindings } from '../../../../src/protocol/bindings.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../../../../src/protocol/groups/replica-settings.ts';
-import { type Keyspace, type Operation, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/storage/keyspace.ts';
+import {
+  type Keyspace,
+  type Operation,
+  PLAIN_META,
+  SETTINGS_KEY,
+  UnavailableError,
+} from '../../../../src/protocol/storage/keyspace.ts';
 import type { Place } from '../network.ts';
 import { stubOf } from '../stub.ts';
 import { Actor } from '../world.ts';
@@ -206,7 +212,9 @@ class PlainTenant implements Tenant {
     throw new TypeError('the simulation changes no version');
   }
 
+  /** A restore calls it before it gives up a silent shard. The checks need a fixed map, so that attempt fails. */
   api(): never {
+    if (this.ref.name === 'system') throw new UnavailableError('the simulation has no API server');
     throw new TypeError('the simulation has no API server');
   }
 
