@@ -15,7 +15,7 @@ import {
 /** No cluster writes more than this at once, plus the rate. */
 const MAX_WRITES = 1_000_000;
 const MAX_WRITES_PER_MS = 10;
-/** A report is repeated only at once, after a lost response. */
+/** After a lost response, a transfer is reported again at once, and a tunnel's reading after ten minutes. */
 const KEPT_TRANSFER_IDS = 32;
 /** More than a deletion erases, each of which sends its totals once more. */
 const KEPT_METERS = 100;
@@ -108,10 +108,11 @@ export function advance(account: Account, reading: Reading, now: number): Partia
   };
   const { billed } = reading.footprint ?? account.footprint ?? {};
   const tunnel = unlessRepeated(account, reading.tunnel)?.billed;
-  if (billed === undefined)
-    return { ...modelled, ...(tunnel && { activeSeconds: tunnel[1], objectRequests: tunnel[2] }) };
+  // Without the replicas' counts, their requests are modelled, and a total of counted ones would replace that model.
+  if (billed === undefined && (tunnel === undefined || account.footprint !== undefined))
+    return { ...modelled, activeSeconds: modelled.activeSeconds + (tunnel?.[1] ?? 0) };
   const [rowsWritten, activeSeconds, objectRequests, rowsLoaded] = sumBilled([
-    advanceBilled(account, billed),
+    advanceBilled(account, billed ?? {}),
     meteringOf(after.activeSeconds - before.activeSeconds),
     tunnel ?? NOTHING_BILLED,
   ]);
@@ -141,7 +142,11 @@ function advanceBilled(account: Account, billed: NonNullable<Footprint['billed']
 function unlessRepeated<T extends { id: string }>(account: Account, report: T | undefined): T | undefined {
   const { transferIds = [] } = account;
   if (report === undefined || transferIds.includes(report.id)) return undefined;
-  account.transferIds = [...transferIds, report.id].slice(-KEPT_TRANSFER_IDS);
+  // A tunnel repeats only its latest reading, so a busy one does not push out the ids of the others.
+  const [source] = report.id.split(' ');
+  account.transferIds = [...transferIds.filter((id) => !id.startsWith(`${source} `)), report.id].slice(
+    -KEPT_TRANSFER_IDS,
+  );
   return report;
 }
 

@@ -10,6 +10,7 @@ import {
   seatOf,
 } from '../../src/protocol/services/tunnel.ts';
 import { Multiplexer, ProtocolError, type Stream } from '../../src/protocol/wire/multiplexer.ts';
+import { elapsedSince } from '../../src/util/elapsed.ts';
 import { SharedSeats } from '../../src/util/shared-seats.ts';
 import type { TunnelUsage } from './usage.ts';
 
@@ -18,6 +19,8 @@ const CHECK_MS = 1_000;
 const ACK_CHECKS = 5;
 /** Above any head or data frame of an honest agent. */
 const MAX_MESSAGE_BYTES = 256 << 10;
+/** More than an object can pass on. It bounds what an agent can add to its owner's usage. */
+const MAX_MESSAGES_PER_MS = 30;
 const POLICY_VIOLATION = 1008;
 const GOING_AWAY = 1001;
 
@@ -37,12 +40,14 @@ export class AgentConnection {
   #missedAt = 0;
   /** WebSockets count as open until then, so the count ends if their agent falls silent. */
   #socketsUntil = 0;
+  #reportedAt: number;
   /** Runs only during calls, because a timer prevents hibernation and is billed. */
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(socket: WebSocket, connectedAt: number, lastPing: () => number, usage: Usage) {
     this.socket = socket;
     this.connectedAt = connectedAt;
+    this.#reportedAt = connectedAt;
     this.#lastPing = lastPing;
     this.#usage = usage;
     this.#multiplexer = new Multiplexer((frame) => {
@@ -99,7 +104,9 @@ export class AgentConnection {
     const report = parseSocketReport(text);
     if (report === undefined) throw new ProtocolError('unexpected message');
     this.#socketsUntil = report.isOpen ? Date.now() + 2 * SOCKET_REPORT_MS : 0;
-    this.#usage.messages(report.messages);
+    const elapsed = Math.min(SOCKET_REPORT_MS, elapsedSince(this.#reportedAt));
+    this.#usage.messages(Math.min(report.messages, elapsed * MAX_MESSAGES_PER_MS));
+    this.#reportedAt = Date.now();
     this.#countTime();
   }
 

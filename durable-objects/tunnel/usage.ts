@@ -20,10 +20,14 @@ const PAUSE_MS = 10_000;
 /** Waiting for a silent ledger keeps the object awake. */
 const PAUSE_AFTER_FAILURE_MS = 600_000;
 
+/** So much of the object's id tells a cluster's tunnels apart. */
+const SOURCE_LENGTH = 12;
+
 interface Unsent {
   seconds: number;
   requests: number;
   sentAt: number;
+  leftAt: number;
   /** Sent again unchanged until it is acknowledged. */
   pending?: Reading | undefined;
 }
@@ -35,6 +39,7 @@ export class TunnelUsage {
   readonly #env: Bindings;
   /** Undefined if the object was started without its name. A later instance then sends the counts. */
   readonly #uid: string | undefined;
+  readonly #source: string;
   readonly #unsent: Unsent;
   #countedAt = 0;
   #awakeUntil = 0;
@@ -42,8 +47,9 @@ export class TunnelUsage {
   constructor(id: DurableObjectId, env: Bindings) {
     const byId = unsent.get(env) ?? new LRUCache<string, Unsent>({ max: 4_096 });
     this.#env = env;
+    this.#source = id.toString().slice(-SOURCE_LENGTH);
     this.#uid = id.name && tenantOfName(id.name);
-    this.#unsent = byId.get(id.toString()) ?? { seconds: 0, requests: 0, sentAt: 0 };
+    this.#unsent = byId.get(id.toString()) ?? { seconds: 0, requests: 0, sentAt: 0, leftAt: 0 };
     unsent.set(env, byId.set(id.toString(), this.#unsent));
   }
 
@@ -64,9 +70,10 @@ export class TunnelUsage {
     this.#sendAbove(DUE_SECONDS);
   }
 
-  /** The agent may never return. */
+  /** The agent may never return. So this reading has no pause, unless the agent keeps leaving. */
   agentLeft(): void {
-    this.#sendAbove(READING_SECONDS);
+    this.#sendAbove(READING_SECONDS, elapsedSince(this.#unsent.leftAt) < PAUSE_MS ? PAUSE_MS : 0);
+    this.#unsent.leftAt = Date.now();
   }
 
   /** For the object's last call. Never throws. */
@@ -79,17 +86,20 @@ export class TunnelUsage {
     return this.#unsent.seconds + this.#unsent.requests / REQUESTS_PER_SECOND;
   }
 
-  #sendAbove(seconds: number): void {
+  #sendAbove(seconds: number, pauseMs: number = PAUSE_MS): void {
     const { pending, sentAt } = this.#unsent;
     if (pending === undefined && this.#worth < seconds) return;
-    if (elapsedSince(sentAt) >= (pending === undefined ? PAUSE_MS : PAUSE_AFTER_FAILURE_MS)) void this.#send();
+    if (elapsedSince(sentAt) >= (pending === undefined ? pauseMs : PAUSE_AFTER_FAILURE_MS)) void this.#send();
   }
 
   async #send(isNew: boolean = this.#unsent.pending === undefined): Promise<void> {
     const [uid, state] = [this.#uid, this.#unsent];
     if (uid === undefined) return;
     if (isNew) {
-      state.pending = { uid, tunnel: { id: crypto.randomUUID(), billed: [0, state.seconds, state.requests, 0] } };
+      state.pending = {
+        uid,
+        tunnel: { id: `${this.#source} ${crypto.randomUUID()}`, billed: [0, state.seconds, state.requests, 0] },
+      };
       [state.seconds, state.requests] = [0, 0];
     }
     const reading = state.pending!;

@@ -22,8 +22,6 @@ export interface SocketReport {
 }
 
 export const SOCKET_REPORT_MS = 30_000;
-/** More than an object can pass on between two reports. */
-const MAX_REPORTED_MESSAGES = 1_000_000;
 
 export const encodeSocketReport = ({ isOpen, messages }: SocketReport): string =>
   `${isOpen ? 'open' : 'closed'} ${messages}`;
@@ -32,7 +30,7 @@ export const encodeSocketReport = ({ isOpen, messages }: SocketReport): string =
 export function parseSocketReport(text: string): SocketReport | undefined {
   const [, state, messages] = /^(open|closed) (\d{1,16})$/.exec(text) ?? [];
   if (state === undefined) return undefined;
-  return { isOpen: state === 'open', messages: Math.min(Number(messages), MAX_REPORTED_MESSAGES) };
+  return { isOpen: state === 'open', messages: Number(messages) };
 }
 
 /** The reason of a call that no agent has received, which may therefore go to another. */

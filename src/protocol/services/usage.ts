@@ -73,7 +73,7 @@ export interface Reading {
   generation?: number | undefined;
   footprint?: Footprint | undefined;
   transfer?: Transfer & { id: string };
-  /** What a Tunnel object has counted since its previous reading. It comes without the other parts. */
+  /** What a Tunnel object has counted since its previous reading. It comes without the other parts. `id`: `SOURCE RANDOM`. */
   tunnel?: { id: string; billed: Billed };
   /** The rest comes from the Cluster controller. */
   identity?: ClusterIdentity;

@@ -2,7 +2,7 @@ import type { Guard } from '../guards.ts';
 
 const USAGE = 'test/unit/durable-objects/tunnel/usage.guards.test.ts';
 const SPARSE = `${USAGE} > sparse calls add up across hibernations, for their own cluster, with no timer between them`;
-const FLOOD = `${USAGE} > an agent's reports cannot flood the ledger, and one has a bound`;
+const FLOOD = `${USAGE} > an agent's reports cannot flood the ledger, and have a bound`;
 const LOST = `${USAGE} > a reading whose response is lost is repeated after ten minutes, and counts once`;
 
 export const guards: Guard[] = [
@@ -29,9 +29,9 @@ export const guards: Guard[] = [
   },
   {
     guard: "an agent's count of messages has a bound",
-    file: 'src/protocol/services/tunnel.ts',
-    find: 'Math.min(Number(messages), MAX_REPORTED_MESSAGES)',
-    replace: 'Number(messages)',
+    file: 'durable-objects/tunnel/connection.ts',
+    find: 'elapsedSince(this.#reportedAt)',
+    replace: 'Infinity',
     test: FLOOD,
   },
   {
@@ -44,8 +44,8 @@ export const guards: Guard[] = [
   {
     guard: 'a failing ledger does not keep a tunnel awake',
     file: 'durable-objects/tunnel/usage.ts',
-    find: 'PAUSE_MS : PAUSE_AFTER_FAILURE_MS',
-    replace: 'PAUSE_MS : PAUSE_MS',
+    find: 'pauseMs : PAUSE_AFTER_FAILURE_MS',
+    replace: 'pauseMs : pauseMs',
     test: LOST,
   },
   {

@@ -16,7 +16,7 @@ function load({ env }: MemoryTelemetry, uid = 'a') {
   const name = `${uid}/tunnel/one`;
   const usage = new TunnelUsage({ name, toString: () => name } as DurableObjectId, env);
   const socket = { readyState: WebSocket.OPEN, send: vi.fn(), close: vi.fn() };
-  const connection = new AgentConnection(socket as unknown as WebSocket, Date.now(), Date.now, usage);
+  const connection = new AgentConnection(socket as unknown as WebSocket, Date.now() - 60_000, Date.now, usage);
   return { usage, socket, connection };
 }
 
@@ -81,15 +81,20 @@ test('the WebSockets of an agent that falls silent count for a minute', async ()
   expect(await accounts(telemetry)).toEqual({ a: [60, 0] });
 });
 
-test("an agent's reports cannot flood the ledger, and one has a bound", async () => {
+test("an agent's reports cannot flood the ledger, and have a bound", async () => {
   const telemetry = new MemoryTelemetry();
-  const { connection } = load(telemetry);
+  const { connection, usage } = load(telemetry);
   for (let i = 0; i < 50; i++) {
     connection.receive(`closed ${'9'.repeat(16)}`);
     await vi.advanceTimersByTimeAsync(100);
   }
   expect(telemetry.calls).toHaveLength(1);
-  expect(await accounts(telemetry)).toEqual({ a: [0, 50_000] });
+  // The counts of the first 30 s, and of the 4.9 s after them. The agent leaves within the pause.
+  usage.agentLeft();
+  await vi.advanceTimersByTimeAsync(0);
+  usage.messages(1_000);
+  usage.agentLeft();
+  expect(await accounts(telemetry)).toEqual({ a: [0, 45_000 + 7_350] });
 });
 
 test.for(['open -1', 'open 1e9', 'open', 'hello'])('the text %j closes the tunnel', (text) => {

@@ -48,6 +48,21 @@ test("a tunnel's reading adds to the replicas' counts, also after the deletion",
   expect(entries('2026-03-02')).toMatchObject([{ totals: { rowsWritten: 5, activeSeconds: 121, objectRequests: 22 } }]);
 });
 
+test("a tunnel's repeated reading counts once, however many those of another were between", () => {
+  const { record, entries } = ledgerOver();
+  const ids = ['one x', ...Array.from({ length: 100 }, (_, i) => `two ${i}`), 'one x'];
+  for (const id of ids) record('2026-03-01', { ...owned('ann'), tunnel: { id, billed: [0, 0, 1, 0] } });
+  expect(entries('2026-03-02')).toMatchObject([{ totals: { objectRequests: 101 } }]);
+});
+
+test("a tunnel's reading leaves the model of requests in place, if the replicas count none", () => {
+  const { record, entries } = ledgerOver();
+  record('2026-03-01', { ...owned('ann'), ...wrote(1) });
+  record('2026-03-01', { tunnel: { id: 'one x', billed: [0, 60, 1, 0] } });
+  const { activeSeconds, objectRequests } = entries('2026-03-02')[0]!.totals;
+  expect([activeSeconds >= 60, objectRequests]).toEqual([true, undefined]);
+});
+
 test('a transfer counts once, also before the owner is known, and a copied record is a write of one replica', () => {
   const { record, entries } = ledgerOver();
   for (const id of ['x', 'y', 'x']) record('2026-03-01', { transfer: { id, bytes: 50, records: 3, copiedRecords: 2 } });
