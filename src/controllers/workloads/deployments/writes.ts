@@ -156,24 +156,23 @@ async function report(
   else statusPace.forget(cluster, uid);
 }
 
-/** Returns whether the current set has its annotations. A rejected update holds up no other set's. */
+/** Returns the sets whose updates were rejected. Those hold up no other set's. */
 async function updateSets(
   cluster: ControllerClient,
   deployment: KubeObject,
   { updates }: Plan,
   writer: SetWriter,
-): Promise<boolean> {
+): Promise<SetSummary[]> {
   const send = async (ofOneSet: readonly Update[]): Promise<void> => {
     for (const update of ofOneSet) await writer.update(update);
   };
   const errors = await attemptAll([...Map.groupBy(updates, ({ to }) => to.name).values()], send);
-  const isRenumbered = !errors.some(({ item }) => item[0]!.to.hasTemplate);
   for (const { error } of errors) {
     // After a lost race the status would be outdated too.
     if (!isRejection(error)) throw error;
     await reportError(cluster, deployment, component, error);
   }
-  return isRenumbered;
+  return errors.map(({ item }) => item[0]!.to);
 }
 
 /** Returns the milliseconds until a postponed status is due, or an outcome if the new set was rejected. */
@@ -192,10 +191,13 @@ async function write(
     const message = `Failed to create new replica set "${next.create?.metadata.name}": ${error.message}`;
     return reportRejectedSet(cluster, deployment, message);
   }
-  const isRenumbered = await updateSets(cluster, deployment, next, writer);
+  const rejected = await updateSets(cluster, deployment, next, writer);
+  const isRenumbered = !rejected.some(({ hasTemplate }) => hasTemplate);
   const isNew = isRenumbered && next.revision !== deployment.metadata.annotations?.[REVISION];
   const revision = isNew ? next.revision : undefined;
-  const wait = revision === undefined ? postponeStatus(cluster, deployment, next) : 0;
+  // After a rejection, no next step is about to replace this status.
+  const isTransient = next.isTransient && rejected.length === 0;
+  const wait = revision === undefined ? postponeStatus(cluster, deployment, { ...next, isTransient }) : 0;
   if (wait > 0) return wait;
   await commit.addDependent((client) =>
     tryWrite(cluster, deployment, component, () => report(client, deployment, next.status, revision)),
