@@ -6,7 +6,7 @@ import type { Core } from '../core.ts';
 import type { Host } from '../host.ts';
 import { Deferral } from './deferral.ts';
 
-/** Longer than the time between two compactions, whose flush then is the only one. A deferral writes the commit index. */
+/** Longer than the time between two compactions, whose flush then is the only one. */
 const LATEST_MS = 80_000;
 /** How long a flush that is needed waits for an append, whose sync it can share. Also the pause between deletion steps. */
 const SOON_MS = 100;
@@ -57,10 +57,7 @@ export class WriteBack {
     const isLate = (this.#dueAt ?? Number.POSITIVE_INFINITY) <= this.#core.now();
     if (!this.#isDeferred()) {
       if (isLate || this.#isFull()) this.flush();
-    } else if (isLate) {
-      this.#dueAt = undefined;
-      this.#core.log.writeCommit(this.#core.state().scalars.applied);
-    }
+    } else if (isLate) this.#dueAt = undefined;
   }
 
   changed(changes: readonly Change[]): void {

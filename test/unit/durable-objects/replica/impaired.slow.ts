@@ -134,11 +134,12 @@ test.each([
   const { transit } = regions.objects;
   const isSlow = (id = 0) => slow.includes(id);
   regions.objects.transit = (from, to) => (from !== to && [from, to].some(isSlow) ? sleep(350) : transit!(from, to));
-  for (const end = Date.now() + 10_000; Date.now() < end; ) await call(2, 'GET', MAPS);
+  // After 10 s, a Worker's suspicion would replace the leader too.
+  for (const end = Date.now() + (stays ? 10_000 : 8_000); Date.now() < end; ) await call(2, 'GET', MAPS);
   expect((await regions.objects.get(2)!.replica.call('status', new Uint8Array()))[1] === 1).toBe(stays);
 });
 
-async function withFailingReads(ids: number[], result: string) {
+async function withFailingReads(ids: number[], result: string, method: 'GET' | 'PATCH' = 'PATCH') {
   const { regions, call } = await start();
   await call(2, 'POST', MAPS, named('a'));
   // Large enough that the replicas write their tables before they sleep.
@@ -150,11 +151,18 @@ async function withFailingReads(ids: number[], result: string) {
     regions.objects.get(id)!.onQuery = (query) => {
       if (/^SELECT.*versions/s.test(query)) throw new Error(result);
     };
-  return { ...(await call(1, 'PATCH', `${MAPS}/a`, { data: { a: 'b' } }, MERGE)), regions };
+  const body = method === 'PATCH' ? { data: { a: 'b' } } : undefined;
+  return { ...(await call(1, method, `${MAPS}/a`, body, MERGE)), regions };
 }
 
 test('a leader with a corrupt page steps down', async () => {
   expect((await withFailingReads([1], 'SQLITE_CORRUPT')).status).toBe(200);
+});
+
+test('a leader whose read meets a corrupt page steps down', async () => {
+  const { status, regions } = await withFailingReads([1], 'SQLITE_CORRUPT', 'GET');
+  const leader = (await regions.objects.get(2)!.replica.call('status', new Uint8Array()))[1];
+  expect([status, leader === 1]).toEqual([200, false]);
 });
 
 test('doctor names a corrupt page, also after the replica has hibernated', async () => {
