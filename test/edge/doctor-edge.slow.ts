@@ -37,10 +37,14 @@ const useIngressDomain = (domain: string): Promise<void> =>
 
 /** Replaces a 502 or 504 of the hosts that match, as Cloudflare does for an origin. */
 const errorPages =
-  (hosts: RegExp): Rule =>
+  (hosts: RegExp, changed?: number): Rule =>
   ({ headers, url }, response: ServerResponse) => {
     const status = /(?:status=|doctor-)(50[24])\b/.exec(headers.host + url!)?.[1];
-    return status && hosts.test(headers.host!) && response.writeHead(Number(status)).end('<html>Bad gateway</html>');
+    return (
+      status &&
+      hosts.test(headers.host!) &&
+      response.writeHead(changed ?? Number(status)).end('<html>Bad gateway</html>')
+    );
   };
 
 beforeAll(async () => {
@@ -83,8 +87,8 @@ test.each<[string, Partial<Rules>, RegExp]>([
 });
 
 test.each<[string, string, Rule, RegExp]>([
-  ['error pages', 'custom error pages', errorPages(/example/), /502 and a 504 was replaced/],
-  ['ingress pages', 'custom error pages', errorPages(/apps/), /expected Gunwale's 502 page/],
+  ['error pages', 'a rule that changes the status', errorPages(/example/, 503), /a 502 arrived as "503/],
+  ['ingress pages', 'a rule that changes the status', errorPages(/apps/, 503), /expected Gunwale's 502 page/],
   [
     'ingress pages',
     'no route',
@@ -120,6 +124,13 @@ test.each<[string, string, Rule, RegExp]>([
 ])('the check %s fails in a zone with %s', async (name, _, rule, detail) => {
   zone.rule = rule;
   await expectFailure(name, name, detail);
+});
+
+test("Cloudflare's own error pages are reported, and fail no check", async () => {
+  zone.rule = errorPages(/./);
+  const { code, stdout } = await doctor('--only', 'error pages,ingress pages');
+  expect([code, stdout.match(/^skipped .*replaces the body of a 502 and a 504/gm)?.length]).toEqual([0, 2]);
+  expect(stdout).toContain('body of a 502: assumed kept; observed replaced');
 });
 
 test('with its default silence, it finds the idle limit, and the watches outlast it', {

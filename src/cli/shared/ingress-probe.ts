@@ -26,7 +26,8 @@ export interface IngressProbe {
 export interface ExpectedPage {
   label: string;
   status: number;
-  text: string;
+  /** Without it, any body will do. */
+  text?: string;
   /** What to do if another response arrives. */
   remedy: string;
 }
@@ -45,7 +46,7 @@ export async function requireIngressPage(probe: IngressProbe, page: ExpectedPage
     () => ({ status: 200, message: '200: another page' }),
     (error: unknown) => responseIn(error, probe.domain),
   );
-  if (status === page.status && message.includes(page.text)) return;
+  if (status === page.status && message.includes(page.text ?? '')) return;
   throw new IngressError('page', `expected Gunwale's ${page.status} page, but got "${message}": ${page.remedy}`);
 }
 

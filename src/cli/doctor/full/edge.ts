@@ -31,7 +31,12 @@ export const USER_AGENTS: readonly string[] = [
   'node-fetch',
   'curl/8.10.0',
 ];
-export const REPLACED_PAGE = "remove the zone's custom error page or rule for this status, or its causes stay hidden";
+export const CHANGED_STATUS = "remove the zone's rule or custom error page for this status";
+
+/** Only an Enterprise zone can turn Cloudflare's own pages off, so this is no failure. Clients act on the status. */
+export const replacedBodies = (statuses: readonly string[]): Outcome => ({
+  skipped: `the zone replaces the body of a ${statuses.join(' and a ')}, as Cloudflare may. Clients get the status without its cause`,
+});
 
 /** The operator's client of the whole deployment. */
 export const workerOf = ({ system }: TemporaryCluster): Client =>
@@ -124,11 +129,15 @@ export const errorPages: FullCheck = onEdge(async (cluster) => {
   const replaced: string[] = [];
   for (const status of PROBED_STATUSES) {
     const rejection = await rejectionOf(probe(cluster, `?status=${status}`));
-    const isKept = rejection?.message === `${status}: ${probePage(status)}`;
+    if (rejection?.status !== Number(status)) {
+      cluster.observe(`status ${status}`, 'kept', 'changed');
+      throw new Error(`a ${status} arrived as "${rejection?.message ?? 'a success'}": ${CHANGED_STATUS}`);
+    }
+    const isKept = rejection.message === `${status}: ${probePage(status)}`;
     cluster.observe(`body of a ${status}`, 'kept', isKept ? 'kept' : 'replaced');
     if (!isKept) replaced.push(status);
   }
-  if (replaced.length > 0) throw new Error(`the body of a ${replaced.join(' and a ')} was replaced: ${REPLACED_PAGE}`);
+  if (replaced.length > 0) return replacedBodies(replaced);
   return `a ${PROBED_STATUSES.join(' and a ')} kept their bodies`;
 });
 

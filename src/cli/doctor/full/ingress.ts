@@ -2,7 +2,7 @@
 import { PROBE_LABEL, PROBED_STATUSES, probePage } from '../../../protocol/edge.ts';
 import { IngressError, type IngressProbe, requireIngressPage, unknownHostPage } from '../../shared/ingress-probe.ts';
 import type { Outcome } from '../result.ts';
-import { caught, onEdge, REPLACED_PAGE, USER_AGENTS } from './edge.ts';
+import { CHANGED_STATUS, caught, onEdge, replacedBodies, USER_AGENTS } from './edge.ts';
 import type { FullCheck, TemporaryCluster } from './temporary-cluster.ts';
 
 const STEPS: readonly IngressError['step'][] = ['dns', 'certificate', 'page'];
@@ -40,15 +40,14 @@ export const ingressCertificate: FullCheck = atStep(
 
 export const ingressPages: FullCheck = atStep('page', ['route to the Worker', 'a wildcard'], async (cluster, probe) => {
   const failures: (IngressError | undefined)[] = [];
+  const replaced: string[] = [];
   for (const status of PROBED_STATUSES) {
-    const page = {
-      label: PROBE_LABEL + status,
-      status: Number(status),
-      text: probePage(status)!,
-      remedy: REPLACED_PAGE,
-    };
+    const page = { label: PROBE_LABEL + status, status: Number(status), remedy: CHANGED_STATUS };
+    const isKept = (await failureOf(requireIngressPage(probe, { ...page, text: probePage(status)! }))) === undefined;
+    cluster.observe(`body of a ${status}`, 'kept', isKept ? 'kept' : 'replaced');
+    if (isKept) continue;
+    replaced.push(status);
     failures.push(await failureOf(requireIngressPage(probe, page)));
-    cluster.observe(`body of a ${status}`, 'kept', failures.at(-1) ? 'replaced' : 'kept');
   }
   const blocked: string[] = [];
   for (const userAgent of USER_AGENTS) {
@@ -58,5 +57,6 @@ export const ingressPages: FullCheck = atStep('page', ['route to the Worker', 'a
   cluster.observe('blocked user agents', 'none', blocked.join(', ') || 'none');
   const failure = failures.find(Boolean);
   if (failure !== undefined) throw failure;
+  if (replaced.length > 0) return replacedBodies(replaced);
   return `Gunwale's pages for 404, ${PROBED_STATUSES.join(' and ')} arrived, also for scripts`;
 });
