@@ -69,5 +69,7 @@ export function testWorkflows(root?: string): void {
 
     expect(await onEvent('closed')).toEqual({});
     expect(await operator('gunwale cluster list')).not.toContain(name);
+    // Without a merge conflict, both triggers start a run.
+    expect(await onEvent('closed')).toEqual({});
   });
 }
