@@ -61,8 +61,8 @@ export interface LocalCluster {
   nodesWanted: Promise<void>;
   /** Lets requests finish and ends watches. Waits no longer once `force` is aborted. */
   drain(force: AbortSignal): Promise<void>;
-  /** Ends the front and every process. */
-  stop(): Promise<void>;
+  /** Ends the front and every process. `force` ends the pods of its nodes at once. */
+  stop(force?: AbortSignal): Promise<void>;
 }
 
 /** A data folder that is locked and ready for its processes. */

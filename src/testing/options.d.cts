@@ -275,6 +275,14 @@ export interface ClusterOptions {
   nodeImage?: string | undefined;
   /** the container engine; by default the first that works */
   nodeEngine?: string | undefined;
+  /** mount a folder or file of this machine into each node, for hostPath volumes; repeatable */
+  nodeMount?: string | readonly string[] | undefined;
+  /** pull a registry's images from this mirror, or use a registry with plain HTTP or on this machine's loopback; repeatable */
+  nodeRegistry?: string | readonly string[] | undefined;
+  /** further CA certificates to trust for pulls and for the node image's downloads; repeatable */
+  nodeCa?: string | readonly string[] | undefined;
+  /** after a warning about the nodes' volumes: adopt those of a folder that has moved, or start with empty ones in place of those that are missing */
+  nodeVolumes?: string | undefined;
   /** run the workload controllers and the scheduler (false) */
   workloadControllers?: boolean | undefined;
   /** nodes whose pods become Ready without running; implies --workload-controllers (0) */

@@ -6,9 +6,9 @@ import { createReadStream, mkdtempSync, readdirSync, readFileSync, rmSync, write
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { buildSync } from 'esbuild';
-import { serveRelay } from '../../src/cli/container-node/relay.ts';
 import { CONTAINER_FLAGS } from '../../src/cli/host/containers.ts';
 import { Engine } from '../../src/cli/host/engine.ts';
+import { serveRelay } from '../../src/cli/host/host-relay.ts';
 import { uploadThroughEngine } from '../../src/cli/host/image-upload.ts';
 import { BUSYBOX_ARCHIVE, imageWith } from '../containers/node-image.ts';
 import { ENGINE_FOLDER, podman } from '../containers/podman.ts';
@@ -157,7 +157,7 @@ async function reference(folder: string): Promise<Sample> {
   container.stdin.write(`${program!.contents.length}\n`);
   container.stdin.write(program!.contents);
   container.stdin.write(`${JSON.stringify({ name: 'node', kubeconfig: JSON.stringify(config) })}\n`);
-  serveRelay(container.stdout, container.stdin, { host: '127.0.0.1', port: 6443 });
+  serveRelay(container.stdout, container.stdin, { server: { host: '127.0.0.1', port: 6443 } });
 
   const kubectl = (...args: string[]) =>
     run([kubectlProgram(), `--kubeconfig=${server.kubeconfig}`, `--cache-dir=${folder}/cache`, ...args]);

@@ -1,11 +1,11 @@
-/** Both engines on cgroup v2: a virtual machine is the node host of a server on this one. */
+/** Both engines on cgroup v2, as root and rootless: a virtual machine is the node host of a server on this one. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFailed, test } from 'vitest';
 import { shellWord } from '../../src/util/shell.ts';
 import { guestCommand } from './guest.ts';
 import { BUSYBOX_ARCHIVE } from './node-image.ts';
-import { Workplace } from './support.ts';
+import { apply, podOf, policyOf, untilReady, Workplace } from './support.ts';
 
 const CLAIM =
   '{"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"data"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Mi"}}}}';
@@ -27,10 +27,21 @@ const POD = JSON.stringify({
   },
 });
 
-test.for(['docker', 'podman'])(
-  '%s runs a pod with a limit, a volume, DNS and a Service',
+const TO_DNS = {
+  to: [{ namespaceSelector: {}, podSelector: { matchLabels: { 'k8s-app': 'kube-dns' } } }],
+  ports: [{ port: 53, protocol: 'UDP' }],
+};
+const TO_WEB = { to: [{ podSelector: { matchLabels: { app: 'web' } } }] };
+
+test.for([
+  ['podman', 'rootless'],
+  ['docker', 'rootless'],
+  ['podman', 'root'],
+  ['docker', 'root'],
+] as const)(
+  '%s (%s) runs a pod with a limit, a volume, DNS, a Service and NetworkPolicies',
   { timeout: 40 * 60_000 },
-  async (engine) => {
+  async ([engine, account]) => {
     const place = new Workplace();
     await place.serve('gunwale start --replicas=1');
     // The operator's own clusters would go to the server's own host.
@@ -41,13 +52,14 @@ test.for(['docker', 'podman'])(
     gunwale node host-kubeconfig guest --owner ann >host`);
     const path = join(place.folder, 'host');
     const kubeconfig = JSON.parse(readFileSync(path, 'utf8'));
-    if (engine === 'podman')
+    // This node dials the server itself. The others use the relay.
+    if (engine === 'podman' && account === 'root')
       Object.assign(kubeconfig.clusters[0].cluster, {
         server: 'https://10.0.2.2:6443/clusters/system',
         'tls-server-name': 'localhost',
       });
     writeFileSync(path, JSON.stringify(kubeconfig));
-    const guest = place.start(`exec ${guestCommand(engine, path).map(shellWord).join(' ')}`);
+    const guest = place.start(`exec ${guestCommand(engine, account, path).map(shellWord).join(' ')}`);
     const screen = (): Promise<string> => guest.printed('');
     onTestFailed(async () => console.error((await screen()).replace(/^State: .*\n/gm, '')));
     await guest.printed(`with ${engine}.`);
@@ -66,6 +78,17 @@ test.for(['docker', 'podman'])(
     await expect.poll(() => inTeam('exec web -- cat /sys/fs/cgroup/memory.max')).toBe(`${64 << 20}\n`);
     await expect.poll(() => inTeam('logs web')).toBe('started\n');
     await expect.poll(() => inTeam('exec web -- wget -qO- http://web/page')).toBe('stored\n');
+
+    const inCluster = (script: string) => place.run(`export KUBECONFIG=team; exec 2>&1; ${script}`);
+    const visit = () => inTeam('exec client -- timeout 30 wget -qO- http://web.default.svc.cluster.local./page');
+    await inCluster(apply(podOf('client', 'sleep 1d')) + untilReady('client'));
+    await expect.poll(visit).toBe('stored\n');
+    expect(await inCluster(apply(policyOf('only', 'web', {})))).not.toContain('Warning');
+    await expect.poll(visit).toContain('exit code 143');
+    await inCluster(apply(policyOf('only', 'client', { policyTypes: ['Egress'], egress: [TO_WEB] })));
+    await expect.poll(visit).toContain('bad address');
+    await inCluster(apply(policyOf('only', 'client', { policyTypes: ['Egress'], egress: [TO_WEB, TO_DNS] })));
+    await expect.poll(visit).toBe('stored\n');
 
     const state = async () => (await screen()).match(/^State: [^\r\n]*/gm)?.at(-1);
     const settings = /Settings: ([^\r\n]*)/.exec(await screen())![1];

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createReadStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, createReadStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -13,13 +13,27 @@ import { busybox } from '../node/images.ts';
 import { GUNWALE } from '../node/join.ts';
 import { CONDA, cached, cachePath, DEBIAN, KUBELETS, type KubeletVersion, sources } from '../node/programs.ts';
 import { run } from '../node/run.ts';
+import {
+  buildNetworkPolicies,
+  buildRuntime,
+  CONTAINERD_PROGRAMS,
+  CONTAINERD_VERSION,
+  NETWORK_POLICIES,
+  RUNTIME,
+} from '../node/runtime.ts';
 import { RELEASE } from '../reference/release.ts';
 import { hasImage, MMDEBSTRAP, podman, withPodman } from './podman.ts';
 
 /** Debian with Node.js, under the name that the manual's example builds on. */
 const BASE = 'docker.io/library/node:24-trixie-slim';
 const COREDNS = 'localhost/test-coredns:1';
-const TARBALL = 'kubernetes-node-linux-amd64.tar.gz';
+const POLICIES = 'localhost/test-network-policies:1';
+/** What the Containerfile downloads, by the start of its arguments' names. */
+const FILES = {
+  KUBERNETES: { name: 'kubernetes-node-linux-amd64.tar.gz', bits: 512 },
+  CONTAINERD: { name: `containerd-${CONTAINERD_VERSION}-linux-amd64.tar.gz`, bits: 256 },
+  RUNC: { name: 'runc.amd64', bits: 256 },
+};
 
 async function importImage(name: string, write: (archive: string) => Promise<unknown>): Promise<void> {
   if (await hasImage(name)) return;
@@ -47,25 +61,38 @@ export const bootstrapDebian = (target: string, flags: readonly string[] = []): 
     { env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' } },
   );
 
-const tarballFolder = (kubelet: KubeletVersion): string => cachePath('node-tarball', KUBELETS[kubelet]);
+const releaseFolder = (kubelet: KubeletVersion): string => cachePath('node-releases', KUBELETS[kubelet], RUNTIME);
+
+async function packReleases(folder: string, kubelet: KubeletVersion): Promise<void> {
+  const pack = (from: string, prefix: string, archive: string, programs: string[]) =>
+    run([
+      ...(['tar', '-C', from, `--transform=s,^,${prefix},`, '--use-compress-program=gzip -1'] as const),
+      ...['-cf', join(folder, archive), ...programs],
+    ]);
+  await pack(KUBELETS[kubelet], 'kubernetes/node/bin/', FILES.KUBERNETES.name, ['kubelet', 'kube-proxy']);
+  await pack(join(RUNTIME, 'bin'), 'bin/', FILES.CONTAINERD.name, CONTAINERD_PROGRAMS);
+  copyFileSync(join(RUNTIME, 'bin/runc'), join(folder, FILES.RUNC.name));
+  for (const { name, bits } of Object.values(FILES)) {
+    const path = join(folder, name);
+    writeFileSync(`${path}.sum`, createHash(`sha${bits}`).update(readFileSync(path)).digest('hex'));
+  }
+}
 
 /** A folder with `busybox.tar`, which stands in for the image of the manual's smallest chart. */
 const SMALL_IMAGE = cachePath('small-image', DEBIAN, ...sources('images.ts', 'image-archive.ts'));
 export const BUSYBOX_ARCHIVE = join(SMALL_IMAGE, 'busybox.tar');
 
 async function prepareSources(kubelet: KubeletVersion): Promise<void> {
+  await buildRuntime();
+  await buildNetworkPolicies();
   await Promise.all([
     cached(SMALL_IMAGE, (folder) =>
       packImages(join(folder, 'busybox.tar'), [{ names: ['busybox:1.37'], layers: [busybox], command: ['sh'] }]),
     ),
     importImage(BASE, bootstrapDebian),
     importImage(COREDNS, (archive) => run(['tar', '-C', join(CONDA, 'bin'), '-cf', archive, 'coredns'])),
-    cached(tarballFolder(kubelet), async (folder) => {
-      const path = join(folder, TARBALL);
-      const layout = ['--transform=s,^,kubernetes/node/bin/,', '--use-compress-program=gzip -1'];
-      await run(['tar', '-C', KUBELETS[kubelet], ...layout, '-cf', path, 'kubelet', 'kube-proxy']);
-      writeFileSync(`${path}.sha512`, createHash('sha512').update(readFileSync(path)).digest('hex'));
-    }),
+    importImage(POLICIES, (archive) => run(['tar', '-C', NETWORK_POLICIES, '-cf', archive, 'bin/netpol'])),
+    cached(releaseFolder(kubelet), (folder) => packReleases(folder, kubelet)),
   ]);
 }
 
@@ -74,19 +101,20 @@ export interface Sources extends Disposable {
   args(overrides?: Record<string, string>): string;
 }
 
-/** Serves the kubelet's tarball on loopback. */
+/** Serves the releases on loopback. */
 export async function serveSources(kubelet: KubeletVersion): Promise<Sources> {
-  const path = join(tarballFolder(kubelet), TARBALL);
-  const server = createServer((request, response) =>
-    request.url === `/${TARBALL}` ? createReadStream(path).pipe(response) : response.writeHead(404).end(),
+  const folder = releaseFolder(kubelet);
+  const server = createServer(({ url }, response) =>
+    Object.values(FILES).some(({ name }) => url === `/${name}`)
+      ? createReadStream(folder + url).pipe(response)
+      : response.writeHead(404).end(),
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const defaults = {
-    BASE,
-    COREDNS,
-    KUBERNETES_URL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    KUBERNETES_SHA512_AMD64: readFileSync(`${path}.sha512`, 'utf8'),
-  };
+  const downloads = Object.entries(FILES).flatMap(([project, { name, bits }]) => [
+    [`${project}_URL`, `http://127.0.0.1:${(server.address() as AddressInfo).port}`],
+    [`${project}_SHA${bits}_AMD64`, readFileSync(join(folder, `${name}.sum`), 'utf8')],
+  ]);
+  const defaults = { BASE, COREDNS, NETWORK_POLICIES: POLICIES, ...Object.fromEntries(downloads) };
   return {
     args: (overrides) =>
       Object.entries({ ...defaults, ...overrides })

@@ -38,7 +38,7 @@ helper_binaries_dir = ["${HOME}/usr/lib/podman"]
 runc = ["${HOME}/usr/sbin/runc"]
 `;
 
-/** A build gets local sources from TEST_BUILD_ARGS, which replace the arguments that the command passes. */
+/** A build gets local sources from TEST_BUILD_ARGS, which replace the arguments that the command passes. TEST_RUN_ARGS plays another machine. */
 const WRAPPER = `#!/bin/sh
 export ${VARIABLES.join(' ')}
 case $1 in
@@ -50,6 +50,9 @@ case $1 in
       [ $((count -= 1)) -eq 0 ] || set -- "$@" "$argument"
     done
     set -- "$@" --network=host --signature-policy=${HOME}/etc/containers/policy.json $TEST_BUILD_ARGS "$context" ;;
+  run)
+    shift
+    set -- run $TEST_RUN_ARGS "$@" ;;
   import | pull | save | load)
     command=$1
     shift

@@ -35,6 +35,20 @@ export const containersFull = (): Suite[] => [
     'lifecycle.slow.ts',
   ),
   oneFile(
+    'containers-stops',
+    'Pods get their grace periods, and no stop or start loses data in silence',
+    'stops.slow.ts',
+  ),
+  {
+    ...oneFile(
+      'containers-features',
+      "Container nodes have load balancers, the host's settings and containerd 2's features, and hold their memory",
+      'features.slow.ts',
+    ),
+    requires: [...base.requires, program('curl')],
+    prepare: [node('test/containers/prepare.ts', 'matching')],
+  },
+  oneFile(
     'containers-ingress',
     'A chart on container nodes works in a browser through a private link',
     'ingress.slow.ts',
@@ -47,7 +61,7 @@ export const containersFull = (): Suite[] => [
   {
     ...oneFile(
       'containers-cgroup-v2',
-      'Docker and Podman run nodes on cgroup v2, in an emulated machine',
+      'Docker and Podman, also rootless, run pods and enforce NetworkPolicies in an emulated machine',
       'cgroup-v2.slow.ts',
     ),
     requires: [...base.requires, program('qemu-system-x86_64'), program('mkfs.ext4')],

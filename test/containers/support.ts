@@ -73,3 +73,44 @@ export const runPod = (name: string, node: string, script: string): string => `
 
 export const scriptsOf = (page: string): string[] =>
   codeBlocksOf(readPage(page)).flatMap(({ language, text }) => (language === 'sh' ? [text] : []));
+
+/** A pod whose one container runs a script in the small image. */
+export const podOf = (name: string, script: string, spec: object = {}, container: object = {}): object => ({
+  apiVersion: 'v1',
+  kind: 'Pod',
+  metadata: { name, labels: { app: name } },
+  spec: {
+    terminationGracePeriodSeconds: 0,
+    containers: [{ name: 'main', image: 'busybox:1.37', command: ['sh', '-c', script], ...container }],
+    ...spec,
+  },
+});
+
+/** A script that applies objects. */
+export const apply = (...items: object[]): string =>
+  `echo ${shellWord(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))} | kubectl apply -f -\n`;
+
+export const untilReady = (...pods: string[]): string =>
+  `kubectl wait --for=condition=Ready --timeout=10m pod ${pods.join(' ')}\n`;
+
+/** The parts of a pod that mount a path of its node at /data. */
+export const hostPath = (path: string): [spec: object, container: object] => [
+  { volumes: [{ name: 'data', hostPath: { path } }] },
+  { volumeMounts: [{ name: 'data', mountPath: '/data' }] },
+];
+
+export const serviceOf = (name: string, spec: object = {}): object => ({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: { name },
+  spec: { selector: { app: name }, ports: [{ port: 80 }], ...spec },
+});
+
+export const policyOf = (name: string, app: string, spec: object): object => ({
+  apiVersion: 'networking.k8s.io/v1',
+  kind: 'NetworkPolicy',
+  metadata: { name },
+  spec: { podSelector: { matchLabels: { app } }, ...spec },
+});
+
+export const webServer = (page: string): string => `echo ${page} >/tmp/index.html; exec httpd -f -p 80 -h /tmp`;

@@ -2,13 +2,16 @@ export interface Exception {
   /** Part of the name of exactly one test. */
   test: string;
   cause: string;
+  /** The server on whose nodes it passes. */
+  passesOn?: 'containers';
 }
 
-/** The conformance tests that no server passes on test nodes. docs/compatibility.md names each. */
+/** The conformance tests that fail on test nodes, whatever the server. docs/compatibility.md names each. */
 export const EXCEPTIONS: readonly Exception[] = [
   {
     test: 'ImageVolume should succeed with pod and pull policy of Always',
-    cause: 'the nodes have no registry to pull from, and containerd 1.6 has no image volumes',
+    cause: 'these nodes have no registry to pull from',
+    passesOn: 'containers',
   },
   {
     test: 'read only busybox container should not write to root filesystem',

@@ -39,7 +39,8 @@ const options = program.opts<{
   out?: string;
 }>();
 
-const exceptionOf = (name: string): Exception | undefined => EXCEPTIONS.find(({ test }) => name.includes(test));
+const exceptionOf = (name: string): Exception | undefined =>
+  EXCEPTIONS.find(({ test, passesOn }) => name.includes(test) && passesOn !== server);
 
 const all = await conformanceTests();
 const published = readFileSync(join(kubernetesSource(), 'test/conformance/testdata/conformance.yaml'), 'utf8');
@@ -62,6 +63,7 @@ await using testbed =
         out,
         [...flags, `--service-cluster-ip-range=${SERVICE_RANGE}`],
         [await baseImages(RELEASE), ...images],
+        images[0]!,
       )
     : await startTestbed({
         server,

@@ -8,11 +8,12 @@ import { CONTROLLERS, createCgroups, removeCgroups } from './cgroups.ts';
 import { PAUSE } from './images.ts';
 import { DEBIAN, ENVIRONMENT, imageFile } from './programs.ts';
 import { eventually, run } from './run.ts';
+import { RUNTIME } from './runtime.ts';
 
 const NAMESPACES = ['--net', '--mount', '--pid', '--cgroup', '--ipc', '--uts'];
 
 const CONTAINERD = imageFile('containerd.toml')
-  .replace(/(?<=sandbox_image = ")[^"]+/, PAUSE)
+  .replace(/(?<=pinned_images.sandbox = ")[^"]+/, PAUSE)
   .replace('/usr/lib/cni', `${DEBIAN}$&`);
 
 const podNetwork = (subnet: string): object => ({
@@ -64,7 +65,9 @@ export class Machine {
     lines('cgroups', this.#cgroups);
     lines(
       'environment',
-      Object.entries({ ...ENVIRONMENT, PATH: `${ENVIRONMENT.PATH}:${programs}` }).map((entry) => entry.join('=')),
+      Object.entries({ ...ENVIRONMENT, PATH: `${RUNTIME}/bin:${ENVIRONMENT.PATH}:${programs}` }).map((entry) =>
+        entry.join('='),
+      ),
     );
     const child = spawn(
       'sh',
@@ -95,7 +98,7 @@ export class Machine {
   }
 
   async importImages(archive: string): Promise<void> {
-    await this.run(['ctr', '--namespace', 'k8s.io', 'images', 'import', archive]);
+    await this.run(['ctr', '--namespace', 'k8s.io', 'images', 'import', '--local', archive]);
   }
 
   /** The command, run inside the machine. */

@@ -11,6 +11,7 @@ import { isolated } from '../runner/requirements.ts';
 import { isIsolated } from './network.ts';
 import { buildNodePrograms, fetchPrograms, KUBELETS } from './programs.ts';
 import { nodeRequirements } from './requirements.ts';
+import { buildRuntime } from './runtime.ts';
 import { SERVERS } from './servers.ts';
 import { startTestbed, type TestbedOptions } from './testbed.ts';
 
@@ -41,6 +42,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => p
 const unmet = nodeRequirements.filter((requirement) => !requirement.met());
 if (unmet.length > 0) program.error(`Test nodes need ${unmet.map(({ name }) => name).join(' and ')}.`);
 await fetchPrograms();
+await buildRuntime();
 if (program.opts().kubelet === RELEASE) await buildNodePrograms();
 if (isIsolated()) {
   const { flag, image = [], ...options } = program.opts<TestbedOptions & { flag?: string[]; image?: string[] }>();

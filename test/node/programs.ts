@@ -29,14 +29,7 @@ export const sources = (...files: string[]): string[] =>
 /** A file of the node image, whose settings these nodes share. */
 export const imageFile = (name: string): string => sources(`../../src/cli/host/image/${name}`)[0]!;
 
-const DEBIAN_PACKAGES = [
-  'containerd',
-  'runc',
-  'containernetworking-plugins',
-  'iptables',
-  'busybox-static',
-  'catatonit',
-];
+const DEBIAN_PACKAGES = ['containernetworking-plugins', 'iptables', 'busybox-static', 'catatonit'];
 const CONDA_PACKAGES = ['kubernetes-node=1.34.3', 'coredns'];
 export const DEBIAN = cachePath('debian', ...DEBIAN_PACKAGES);
 export const CONDA = cachePath('conda', ...CONDA_PACKAGES);

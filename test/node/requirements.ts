@@ -22,4 +22,7 @@ const containers: Requirement = {
     process.arch === 'x64' && process.getuid?.() === 0 && hasWritableCgroups() && succeeds(['sh', '-c', MOUNT_OVERLAY]),
 };
 
-export const nodeRequirements: readonly Requirement[] = [containers, ...['apt-get', 'dpkg', 'micromamba'].map(program)];
+export const nodeRequirements: readonly Requirement[] = [
+  containers,
+  ...['apt-get', 'dpkg', 'micromamba', 'go', 'gcc', 'pkg-config'].map(program),
+];

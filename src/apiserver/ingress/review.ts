@@ -1,6 +1,8 @@
 /** The problems of an Ingress, for those who read it and its Services from outside the edge. */
+
 import { at, objects, size, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { SIMULATED_RANGE } from '../../machinery/meta/container-nodes.ts';
 import {
   INGRESS_CLASS,
   INGRESS_CONTROLLER,
@@ -13,9 +15,6 @@ import type { Problem } from '../resources/pod-warnings.ts';
 import { meterPatterns } from './patterns.ts';
 import { planIngress, serviceNamesOf, TOO_LARGE } from './plan.ts';
 import { type Services, summarizeService } from './services.ts';
-
-/** On simulated nodes, Ingresses of other classes get an address in this range. */
-const SIMULATED_RANGE = '198.18.';
 
 export interface IngressSource {
   /** May give others too. */

@@ -41,6 +41,7 @@ import { toObject } from './present.ts';
 import { dropVersion } from './resource-version.ts';
 import { warningsAbout } from './warnings/index.ts';
 import { ingressWarnings, isReviewed } from './warnings/ingresses.ts';
+import { enforcementWarnings, isEnforceable } from './warnings/network-policies.ts';
 
 const ALLOCATIONS_LOST = 'other objects keep taking the chosen address or port';
 
@@ -152,6 +153,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, '', object)));
   ctx.warnings.push(...simulationWarnings(ctx.config, resource, object));
   if (isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, object)));
+  if (isEnforceable(ctx, resource)) ctx.warnings.push(...(await enforcementWarnings(ctx)));
   await validate(
     ctx.plugins,
     attributesOf({ ...scope, name: object.metadata.name ?? '' }, 'CREATE', object, undefined),

@@ -49,6 +49,7 @@ import { sentVersion } from './resource-version.ts';
 import { storageConflict } from './storage-conflict.ts';
 import { warningsAbout } from './warnings/index.ts';
 import { ingressWarnings, isReviewed } from './warnings/ingresses.ts';
+import { enforcementWarnings, isEnforceable } from './warnings/network-policies.ts';
 
 /** How an update makes the new object. */
 export interface Update {
@@ -305,6 +306,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, subresource, next, old)));
   if (isChecked) ctx.warnings.push(...simulationWarnings(ctx.config, resource, next, old));
   if (isChecked && isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, next)));
+  if (isChecked && isEnforceable(ctx, resource)) ctx.warnings.push(...(await enforcementWarnings(ctx)));
   const { shows = (shown: KubeObject) => shown } = update;
   if (!update.internal) await validate(ctx.plugins, attributesOf(scope, 'UPDATE', shows(next), shows(old)));
   return next;

@@ -60,6 +60,8 @@ export interface Assignment {
   name: string;
   uid: string;
   version: Release;
+  /** Of the cluster's settings that its kubelets get. Nodes restart when it changes. */
+  settingsDigest?: string;
   nodes: number;
 }
 
@@ -80,6 +82,12 @@ export interface NodeTokenRequest {
   uid: string;
   /** Starts at 1. */
   node: number;
+}
+
+export interface NodeToken {
+  token: string;
+  /** Those that the cluster has set. A server of 0.4.0 sends none. */
+  featureGates?: Record<string, boolean>;
 }
 
 /** For a change that removes a cluster's last node. */

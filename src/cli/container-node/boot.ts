@@ -1,41 +1,43 @@
 /** The program in a node's container. It runs the agent and everything else of the node. */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UsageError } from '../../local/usage.ts';
 import { at, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { CONTAINER_NODE_LABEL } from '../../machinery/meta/container-nodes.ts';
+import type { Stream } from '../../protocol/wire/multiplexer.ts';
 import { NodeIdentity } from '../agent/identity.ts';
 import { runAgent } from '../agent/index.ts';
 import { clientOf, joinOrResume } from '../agent/join.ts';
 import { createStateDir } from '../agent/state.ts';
 import type { Client } from '../shared/client.ts';
 import { say } from '../shared/output.ts';
-import { HEALTH_URLS, runDns, runKubelet, runKubeProxy, STATE_FOLDER } from './components.ts';
-import { runCommand, supervise } from './daemons.ts';
-import { Follower, serialized } from './follow.ts';
-import { CTR_IMAGES, receiveImages } from './image-receiver.ts';
-import { type NodeConfiguration, READY_LINE, RELAY_PORT, WARNING_PREFIX } from './protocol.ts';
-import { Provisioner } from './provisioner.ts';
-import { openRelay } from './relay.ts';
-import { peerRoutes, preparePeerChain, Routes } from './routes.ts';
+import {
+  HEALTH_URLS,
+  knownGates,
+  runDns,
+  runKubelet,
+  runKubeProxy,
+  STATE_FOLDER,
+  STATIC_POD_FOLDER,
+} from './components.ts';
+import { NodeControllers } from './controllers.ts';
+import { containerd } from './cri.ts';
+import { failureOf, supervise, until, warn } from './daemons.ts';
+import { applyHostSettings } from './host-settings.ts';
+import { importArguments, receiveImages } from './image-receiver.ts';
+import { probeEnforcement } from './network-policies.ts';
+import { type HostRequest, type NodeConfiguration, type NodeRequest, READY_LINE, RELAY_PORT } from './protocol.ts';
+import { Relay } from './relay.ts';
+import { preparePeerChain } from './routes.ts';
+import { stopPods } from './shutdown.ts';
+import { configureContainerd, linkDevices, prepareNetwork } from './surroundings.ts';
 
 const PAUSE_ARCHIVE = '/usr/local/lib/gunwale/pause.tar';
-/** For each step of the start. An emulated machine needs most of it. */
-const STEP_MS = 180_000;
-const POLL_MS = 50;
+/** Beyond the limit of a stop: a container gets 2 s even then, and containerd may hang. */
+const STOP_MARGIN_MS = 5_000;
 const NOT_READY_TAINT = 'node.kubernetes.io/not-ready';
-
-/** Waits until `obstacle` returns nothing. Throws its last answer at the timeout. */
-async function until(obstacle: () => Promise<string | undefined> | string | undefined): Promise<void> {
-  for (const deadline = performance.now() + STEP_MS; ; await sleep(POLL_MS)) {
-    const found = await obstacle();
-    if (found === undefined) return;
-    if (performance.now() > deadline) throw new UsageError(`after ${STEP_MS / 1000} s, ${found}`);
-  }
-}
 
 const isHealthy = (url: string): Promise<boolean> =>
   new Promise((resolve) => {
@@ -47,14 +49,6 @@ const isHealthy = (url: string): Promise<boolean> =>
 const untilHealthy = (program: keyof typeof HEALTH_URLS): Promise<void> =>
   until(async () => ((await isHealthy(HEALTH_URLS[program])) ? undefined : `${program} is not ready`));
 
-const importPause = (): Promise<void> =>
-  until(() =>
-    runCommand('ctr', [...CTR_IMAGES, 'import', PAUSE_ARCHIVE]).then(
-      () => undefined,
-      ({ message }: Error) => message,
-    ),
-  );
-
 function readinessObstacle(node: KubeObject): string | undefined {
   const ready = objects(at(node, 'status', 'conditions')).find(({ type }) => type === 'Ready');
   if (ready?.status !== 'True') return `the kubelet reports: ${text(ready?.message)}`;
@@ -64,38 +58,102 @@ function readinessObstacle(node: KubeObject): string | undefined {
 
 class ContainerNode {
   readonly #configuration: NodeConfiguration;
-  readonly #failure = Promise.withResolvers<never>();
-  readonly #nodes = new Follower();
+  readonly #relay: Relay<NodeRequest>;
+  /** Resolves with the seconds that pods get to end. Rejects when a part of the node has failed for good. */
+  readonly #end = Promise.withResolvers<number>();
+  readonly #stopKubelet = new AbortController();
+  #kubelet: Promise<void> | undefined;
+  #controllers: NodeControllers | undefined;
 
+  /** entrypoint.sh has moved the container's standard input and output to the descriptors 3 and 4. */
   constructor(configuration: NodeConfiguration) {
     this.#configuration = configuration;
+    const [input, output] = [new Socket({ fd: 3, writable: false }), new Socket({ fd: 4, readable: false })];
+    this.#relay = new Relay(input, output, (stream, head) => this.#accept(stream, head as HostRequest));
   }
 
-  /** Rejects when a part of the node has failed for good. */
-  run(): Promise<never> {
+  /** However the node ends, its pods end first. */
+  async run(): Promise<void> {
+    let seconds = this.#configuration.stopSeconds;
+    const stop = (): void => this.#end.resolve(seconds);
+    void this.#relay.ended.then(stop);
+    process.on('SIGTERM', stop);
     this.#keep(this.#start());
-    return this.#failure.promise;
+    try {
+      seconds = await this.#end.promise;
+    } finally {
+      if (seconds > 0) await Promise.race([this.#stopPods(seconds), sleep(seconds * 1000 + STOP_MARGIN_MS)]);
+    }
+  }
+
+  #accept(stream: Stream, request: HostRequest): void {
+    if (request.type === 'visit') {
+      if (this.#controllers) this.#controllers.visit(stream, request.service, request.port);
+      else stream.reset('the node is starting');
+    } else if (request.seconds > 0) this.#end.resolve(request.seconds);
+    else process.exit(0);
   }
 
   #keep(work: Promise<unknown>): void {
-    work.catch(this.#failure.reject);
+    work.catch(this.#end.reject);
+  }
+
+  async #stopPods(limitSeconds: number): Promise<void> {
+    this.#stopKubelet.abort();
+    if (this.#kubelet === undefined) return;
+    await this.#kubelet.catch(() => undefined);
+    await stopPods({ runtime: containerd, pods: this.#controllers!.pods, limitSeconds, warn }).catch((error: Error) =>
+      warn(`its pods get no time to end: ${error.message}`),
+    );
   }
 
   async #start(): Promise<void> {
-    writeFileSync('/etc/machine-id', `${this.#configuration.machineId}\n`);
-    this.#keep(supervise('containerd', []));
-    const [client] = await Promise.all([this.#join(), importPause(), preparePeerChain(), receiveImages()]);
-    this.#keep(runKubelet(this.#configuration));
-    this.#followNodes(client);
-    this.#provisionVolumes(client);
+    const configuration = this.#configuration;
+    writeFileSync('/etc/machine-id', `${configuration.machineId}\n`);
+    mkdirSync(STATIC_POD_FOLDER, { recursive: true });
+    linkDevices();
+    await Promise.all([this.#openPorts(), prepareNetwork().then(preparePeerChain), applyHostSettings(configuration)]);
+    const [controllers, gates] = await Promise.all([
+      this.#startControllers(),
+      knownGates(configuration.featureGates),
+      this.#startContainerd(),
+    ]);
+    this.#kubelet = runKubelet(configuration, gates, this.#stopKubelet.signal);
+    this.#keep(this.#kubelet);
     // kube-proxy reads the node's address once.
-    await until(() => (this.#own ? undefined : 'the kubelet has not registered the node'));
-    this.#keep(runKubeProxy(this.#configuration));
-    await until(() => (this.#own ? readinessObstacle(this.#own) : 'the Node is gone'));
+    await until(() => (controllers.own ? undefined : 'the kubelet has not registered the node'));
+    this.#keep(runKubeProxy(configuration, gates));
+    await until(() => (controllers.own ? readinessObstacle(controllers.own) : 'the Node is gone'));
     await untilHealthy('kube-proxy');
     await untilHealthy('coredns');
-    this.#checkVersion();
+    this.#checkVersion(controllers.own);
     say(READY_LINE);
+  }
+
+  async #openPorts(): Promise<void> {
+    await this.#relay.listen({ host: '127.0.0.1', port: RELAY_PORT }, { type: 'server' });
+    for (const [index, { host, port }] of this.#configuration.forwards.entries())
+      await this.#relay
+        .listen({ host: host === 'localhost' ? '127.0.0.1' : host, port }, { type: 'forward', index })
+        .catch(({ code }: NodeJS.ErrnoException) => {
+          throw new UsageError(`it cannot offer the host's ${host}:${port} (${code}). Use another port of 127.0.0.1`);
+        });
+  }
+
+  async #startContainerd(): Promise<void> {
+    const snapshotter = await configureContainerd();
+    this.#keep(supervise('containerd', []));
+    await Promise.all([
+      until(() => failureOf('ctr', importArguments(PAUSE_ARCHIVE, snapshotter))),
+      receiveImages(snapshotter),
+    ]);
+  }
+
+  async #startControllers(): Promise<NodeControllers> {
+    const [client, enforcement] = await Promise.all([this.#join(), probeEnforcement()]);
+    this.#controllers = new NodeControllers(this.#configuration, client, this.#relay, (work) => this.#keep(work));
+    await this.#controllers.start(enforcement);
+    return this.#controllers;
   }
 
   /** Resolves when the agent serves the API. */
@@ -119,51 +177,18 @@ class ContainerNode {
     return () => clientOf(identity.state, identity.state.credential.token);
   }
 
-  /** The Node, once it has the report of this kubelet and not of the container before. */
-  get #own(): KubeObject | undefined {
-    return this.#nodes.objects?.find(
-      (node) => at(node, 'status', 'nodeInfo', 'machineID') === this.#configuration.machineId,
-    );
-  }
-
-  /** A kubelet registers only once, so the node starts again if its Node is deleted or replaced by a restore. */
-  #followNodes(client: () => Client): void {
-    const { name } = this.#configuration;
-    const routes = new Routes();
-    const route = serialized('Routing', () => routes.apply(peerRoutes(this.#nodes.objects!, name)));
-    let wasRegistered = false;
-    const onChange = (): void => {
-      if (wasRegistered && this.#own === undefined)
-        this.#failure.reject(new UsageError('its Node was deleted or replaced'));
-      wasRegistered ||= this.#own !== undefined;
-      route();
-    };
-    this.#keep(this.#nodes.run(client, '/api/v1/nodes', onChange, CONTAINER_NODE_LABEL));
-  }
-
-  #provisionVolumes(client: () => Client): void {
-    const [claims, volumes] = [new Follower(), new Follower()];
-    const provisioner = new Provisioner(this.#configuration.name, client);
-    const sync = serialized('Provisioning', async () => {
-      if (claims.objects && volumes.objects) await provisioner.sync(claims.objects, volumes.objects);
-    });
-    this.#keep(claims.run(client, '/api/v1/persistentvolumeclaims', sync));
-    this.#keep(volumes.run(client, '/api/v1/persistentvolumes', sync));
-  }
-
-  #checkVersion(): void {
-    const [kubelet, { version }] = [text(at(this.#own, 'status', 'nodeInfo', 'kubeletVersion')), this.#configuration];
+  #checkVersion(node: KubeObject | undefined): void {
+    const [kubelet, { version }] = [text(at(node, 'status', 'nodeInfo', 'kubeletVersion')), this.#configuration];
     if (!kubelet.startsWith(`v${version}.`))
-      say(`${WARNING_PREFIX}its image has kubelet ${kubelet}, and the cluster is Kubernetes ${version}.`);
+      warn(`its image has kubelet ${kubelet}, and the cluster is Kubernetes ${version}.`);
   }
 }
 
-/** entrypoint.sh has moved the container's standard input and output to the descriptors 3 and 4. */
 export async function boot(path: string): Promise<never> {
   const configuration = JSON.parse(readFileSync(path, 'utf8')) as NodeConfiguration;
   rmSync(path);
-  const input = new Socket({ fd: 3, writable: false });
-  const output = new Socket({ fd: 4, readable: false });
-  await openRelay(input, output, RELAY_PORT, () => process.exit(0));
-  return new ContainerNode(configuration).run();
+  // The pods' stop goes on when nobody reads this any more.
+  process.stderr.on('error', () => {});
+  await new ContainerNode(configuration).run();
+  process.exit(0);
 }

@@ -1,37 +1,65 @@
 /** Configures and starts the Kubernetes programs of a node. Each promise rejects if its program keeps failing. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isIPv4 } from 'node:net';
-import { totalmem } from 'node:os';
 import { addToLoopback } from '../agent/address.ts';
-import { runCommand, supervise } from './daemons.ts';
+import { runCommand, supervise, warn } from './daemons.ts';
+import { memorySettings } from './memory.ts';
 import type { NodeConfiguration } from './protocol.ts';
+import { isInUserNamespace } from './surroundings.ts';
+
+type Gates = Record<string, boolean>;
 
 /** In memory: a node joins anew at each start, so its volume holds no credential. */
 export const STATE_FOLDER = '/run/gunwale/agent';
-const KUBECONFIG = `${STATE_FOLDER}/kubelet.kubeconfig`;
+export const KUBECONFIG = `${STATE_FOLDER}/kubelet.kubeconfig`;
 const KUBELET_OVERRIDES = '/etc/kubernetes/kubelet.conf.d';
+export const STATIC_POD_FOLDER = '/etc/kubernetes/manifests';
+/** A second address of the node's DNS server, which kube-proxy never redirects. */
+export const NODE_DNS_ADDRESS = '169.254.20.10';
 /** Beside the kubelet's ports, which pods of the host network avoid. */
 const DNS_READY = '127.0.0.1:10261';
 
 export const HEALTH_URLS = { 'kube-proxy': 'http://127.0.0.1:10256/healthz', coredns: `http://${DNS_READY}/ready` };
 
-/** The kubelet sees all of the host's memory, so it is told that what exceeds the container's limit is taken. */
-export function runKubelet({ name, memoryBytes = Infinity }: NodeConfiguration): Promise<never> {
-  const reserved = Math.max(0, totalmem() - memoryBytes);
-  return supervise('kubelet', [
+/** The kubelet of another release exits at a gate that it does not know. It no longer lists those that are locked. */
+export async function knownGates(gates: Gates = {}): Promise<Gates> {
+  if (Object.keys(gates).length === 0) return gates;
+  const help = await runCommand('kubelet', ['--help']);
+  const listed = new Set(help.match(/\w+(?==true\|false )/g));
+  const entries = Object.entries(gates);
+  const unknown = entries.filter(([name]) => !listed.has(name)).map(([name]) => name);
+  if (unknown.length > 0) warn(`its kubelet cannot set these feature gates: ${unknown.join(', ')}.`);
+  return Object.fromEntries(entries.filter(([name]) => listed.has(name)));
+}
+
+export function runKubelet(
+  { name, memoryBytes }: NodeConfiguration,
+  gates: Gates,
+  signal?: AbortSignal,
+): Promise<void> {
+  const derived = {
+    apiVersion: 'kubelet.config.k8s.io/v1beta1',
+    kind: 'KubeletConfiguration',
+    featureGates: { ...gates, ...(isInUserNamespace() && { KubeletInUserNamespace: true }) },
+    staticPodPath: STATIC_POD_FOLDER,
+    ...memorySettings(memoryBytes),
+  };
+  // The files of the image come later, so a custom image can override these.
+  writeFileSync(`${KUBELET_OVERRIDES}/00-derived.conf`, JSON.stringify(derived));
+  const files = [
     `--config=${STATE_FOLDER}/kubelet.yaml`,
     `--config-dir=${KUBELET_OVERRIDES}`,
     `--kubeconfig=${KUBECONFIG}`,
-    `--hostname-override=${name}`,
-    ...(reserved > 0 ? [`--system-reserved=memory=${reserved}`] : []),
-  ]);
+  ];
+  return supervise('kubelet', [...files, `--hostname-override=${name}`], signal);
 }
 
-export function runKubeProxy({ name }: NodeConfiguration): Promise<never> {
+export function runKubeProxy({ name }: NodeConfiguration, featureGates: Gates): Promise<void> {
   const path = `${STATE_FOLDER}/kube-proxy.json`;
   const configuration = {
     apiVersion: 'kubeproxy.config.k8s.io/v1alpha1',
     kind: 'KubeProxyConfiguration',
+    featureGates,
     mode: 'iptables',
     hostnameOverride: name,
     clientConnection: { kubeconfig: KUBECONFIG },
@@ -45,8 +73,8 @@ export function runKubeProxy({ name }: NodeConfiguration): Promise<never> {
 }
 
 /** Each node answers at the address of the Service kube-dns. If pods back that Service, kube-proxy sends queries to them. */
-export async function runDns(address: string): Promise<never> {
-  addToLoopback(address);
+export async function runDns(address: string): Promise<void> {
+  for (const one of [address, NODE_DNS_ADDRESS]) addToLoopback(one);
   // Otherwise kube-proxy rejects the queries of the host network, because the Service has no endpoints.
   const untracked = ['--wait', '-t', 'raw', '-A', 'OUTPUT', '-d', address, '-j', 'NOTRACK'];
   await runCommand(isIPv4(address) ? 'iptables' : 'ip6tables', untracked);
@@ -55,7 +83,7 @@ export async function runDns(address: string): Promise<never> {
   writeFileSync(
     path,
     `.:53 {
-  bind ${address}
+  bind ${address} ${NODE_DNS_ADDRESS}
   errors
   ready ${DNS_READY}
   kubernetes cluster.local in-addr.arpa ip6.arpa {

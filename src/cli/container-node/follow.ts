@@ -9,6 +9,13 @@ import { WatchError, watchEvents } from '../shared/watch.ts';
 
 const WATCH_SECONDS = 1_800;
 
+type Selectors = Partial<Record<'labelSelector' | 'fieldSelector', string>>;
+
+function trimmed(object: KubeObject): KubeObject {
+  delete object.metadata.managedFields;
+  return object;
+}
+
 export class Follower {
   /** By uid. Undefined until the first list has arrived. */
   #objects: Map<string, KubeObject> | undefined;
@@ -18,12 +25,12 @@ export class Follower {
   }
 
   /** `client` is called for each request, because the node's credential renews itself. */
-  async run(client: () => Client, path: string, onChange: () => void, labelSelector = ''): Promise<never> {
+  async run(client: () => Client, path: string, onChange: () => void, selectors: Selectors = {}): Promise<never> {
+    const query = new URLSearchParams(selectors);
     for (let failures = 0; ; ) {
-      const query = new URLSearchParams({ labelSelector });
       try {
         const list = await client().json<KubeObject & { items: KubeObject[] }>('GET', `${path}?${query}`);
-        this.#objects = new Map(list.items.map((object) => [object.metadata.uid!, object]));
+        this.#objects = new Map(list.items.map((object) => [object.metadata.uid!, trimmed(object)]));
         onChange();
         const watch = `${path}?${query}&watch=true&timeoutSeconds=${WATCH_SECONDS}`;
         await this.#watch(client(), `${watch}&resourceVersion=${list.metadata.resourceVersion}`, onChange);
@@ -42,7 +49,7 @@ export class Follower {
       path,
     )) {
       if (type === 'DELETED') this.#objects!.delete(object.metadata.uid!);
-      else this.#objects!.set(object.metadata.uid!, object);
+      else this.#objects!.set(object.metadata.uid!, trimmed(object));
       onChange();
     }
   }
@@ -71,4 +78,9 @@ export function serialized(what: string, work: () => Promise<void>): () => void 
     isRunning = true;
     void drain();
   };
+}
+
+/** As `Promise.all`, but it rejects only when all the work has ended. */
+export async function settleAll(work: readonly Promise<unknown>[]): Promise<void> {
+  for (const result of await Promise.allSettled(work)) if (result.status === 'rejected') throw result.reason;
 }

@@ -8,13 +8,19 @@ import { createGunzip } from 'node:zlib';
 import { lastLine, runCommand } from './daemons.ts';
 import { IMAGE_PORT } from './protocol.ts';
 
-export const CTR_IMAGES: readonly string[] = ['--namespace=k8s.io', 'images'];
+const CTR_IMAGES: readonly string[] = ['--namespace=k8s.io', 'images'];
 /** An upload whose client is gone ends after this long. */
 const IDLE_MS = 300_000;
 const PODMAN_PREFIX = 'localhost/';
 
 /** The name under which the kubelet looks for an image that a pod names without a registry. */
 export const onDockerHub = (name: string): string => `docker.io/${name.includes('/') ? '' : 'library/'}${name}`;
+
+/** The arguments of ctr. Without `--local`, containerd 2 prints a progress display instead of the images' names. */
+export const importArguments = (archive: string, snapshotter: string): string[] => [
+  ...CTR_IMAGES,
+  ...['import', '--local', `--snapshotter=${snapshotter}`, archive],
+];
 
 /** Also resolves when the stream is closed. */
 const drained = (stream: Transform): Promise<void> =>
@@ -29,13 +35,14 @@ const drained = (stream: Transform): Promise<void> =>
 class Upload {
   offset = 0;
   readonly timer: NodeJS.Timeout;
-  readonly #child: ChildProcessWithoutNullStreams = spawn('ctr', [...CTR_IMAGES, 'import', '-']);
-  readonly #outcome = Promise.all([text(this.#child.stdout), text(this.#child.stderr), once(this.#child, 'close')]);
-
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #outcome: Promise<[output: string, errors: string, exit: unknown[]]>;
   readonly #input: Transform;
   #inputError: Error | undefined;
 
-  constructor(isGzip: boolean, onIdle: () => void) {
+  constructor(snapshotter: string, isGzip: boolean, onIdle: () => void) {
+    this.#child = spawn('ctr', importArguments('-', snapshotter));
+    this.#outcome = Promise.all([text(this.#child.stdout), text(this.#child.stderr), once(this.#child, 'close')]);
     this.timer = setTimeout(onIdle, IDLE_MS);
     this.#input = isGzip ? createGunzip({ chunkSize: 1 << 20 }) : new PassThrough();
     pipeline(this.#input, this.#child.stdin, (error) => {
@@ -73,7 +80,7 @@ class Upload {
   }
 }
 
-export async function receiveImages(): Promise<void> {
+export async function receiveImages(snapshotter: string): Promise<void> {
   const uploads = new Map<string, Upload>();
   const close = (id: string): void => {
     uploads.get(id)?.close();
@@ -83,7 +90,8 @@ export async function receiveImages(): Promise<void> {
     const { pathname: id, searchParams } = new URL(request.url!, 'http://node');
     const offset = Number(searchParams.get('offset') ?? Number.NaN);
     if (request.method !== 'PUT' || !id.startsWith('/images/')) throw new Error('this port takes only images');
-    if (offset === 0 && !uploads.has(id)) uploads.set(id, new Upload(searchParams.has('gzip'), () => close(id)));
+    if (offset === 0 && !uploads.has(id))
+      uploads.set(id, new Upload(snapshotter, searchParams.has('gzip'), () => close(id)));
     try {
       const upload = uploads.get(id);
       if (upload?.offset !== offset) throw new Error('the upload was interrupted: load the image again');

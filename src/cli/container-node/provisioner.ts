@@ -10,13 +10,13 @@ import {
   awaitsNode,
   isProvisionedOn,
   isReclaimable,
-  referenceTo,
   unsupported,
   volumeFor,
   volumeNameOf,
 } from '../../machinery/meta/local-volumes.ts';
 import { type Client, ignoreStatus } from '../shared/client.ts';
-import { withoutFraction } from '../shared/output.ts';
+import { Warnings } from './events.ts';
+import { settleAll } from './follow.ts';
 
 const VOLUMES = '/api/v1/persistentvolumes';
 
@@ -24,13 +24,13 @@ export class Provisioner {
   readonly #node: string;
   readonly #client: () => Client;
   readonly #folder: string;
-  /** The last warning for each claim, by uid. */
-  #warned = new Map<string, string>();
+  readonly #warnings: Warnings;
 
   constructor(node: string, client: () => Client, folder: string = VOLUME_FOLDER) {
     this.#node = node;
     this.#client = client;
     this.#folder = folder;
+    this.#warnings = new Warnings(client, LOCAL_PROVISIONER, node);
   }
 
   /** One object that fails does not hold up the others. */
@@ -38,12 +38,8 @@ export class Provisioner {
     const names = new Set(volumes.map(({ metadata }) => metadata.name));
     const waiting = claims.filter((claim) => awaitsNode(claim, this.#node) && !names.has(volumeNameOf(claim)));
     const own = volumes.filter((volume) => isProvisionedOn(volume, this.#node));
-    this.#warned = new Map([...this.#warned].filter(([uid]) => waiting.some(({ metadata }) => metadata.uid === uid)));
-    const results = await Promise.allSettled([
-      ...waiting.map((claim) => this.#provision(claim)),
-      ...own.map((volume) => this.#keep(volume)),
-    ]);
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    this.#warnings.keepOnly(waiting);
+    await settleAll([...waiting.map((claim) => this.#provision(claim)), ...own.map((volume) => this.#keep(volume))]);
   }
 
   async #provision(claim: KubeObject): Promise<void> {
@@ -79,21 +75,7 @@ export class Provisioner {
     if (mkdirSync(path, { recursive: true }) !== undefined) chmodSync(path, 0o777);
   }
 
-  async #warn(claim: KubeObject, message: string): Promise<void> {
-    const { uid, name, namespace } = claim.metadata;
-    if (this.#warned.get(uid!) === message) return;
-    const now = withoutFraction(new Date().toISOString());
-    await this.#client().json('POST', `/api/v1/namespaces/${namespace}/events`, {
-      metadata: { generateName: `${name!.slice(0, 200)}-` },
-      involvedObject: referenceTo(claim),
-      type: 'Warning',
-      reason: 'ProvisioningFailed',
-      message,
-      source: { component: LOCAL_PROVISIONER, host: this.#node },
-      firstTimestamp: now,
-      lastTimestamp: now,
-      count: 1,
-    });
-    this.#warned.set(uid!, message);
+  #warn(claim: KubeObject, message: string): Promise<void> {
+    return this.#warnings.record('PersistentVolumeClaim', claim, 'ProvisioningFailed', message);
   }
 }

@@ -1,24 +1,32 @@
 /**
- * Carries TCP connections from a node to the server, over the container's standard input and output. So the server opens
- * no port for its nodes, and they need no address of the host. The frames are the tunnel's, each after its length.
+ * Carries requests and TCP connections between a node and its host, over the container's standard input and output. So
+ * neither needs an address of the other, wherever the engine runs. The frames are the tunnel's, each after its length.
  */
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { connect, createServer, type Server } from 'node:net';
 import { Readable, type Writable } from 'node:stream';
 import { Multiplexer, ProtocolError, type Stream } from '../../protocol/wire/multiplexer.ts';
+import type { Endpoint } from './protocol.ts';
 
 const LENGTH_BYTES = 4;
 const MAX_FRAME_BYTES = 1 << 17;
 const MAX_CONNECTIONS = 5_000;
 const SOCKET_OPTIONS = { noDelay: true, allowHalfOpen: true };
 
-function splice(stream: Stream, socket: Socket): void {
-  socket.on('error', () => stream.reset('the connection is lost'));
-  stream.signal.addEventListener('abort', () => socket.destroy());
-  void stream.sendBody(socket.iterator({ destroyOnReturn: false }));
-  Readable.from(stream.body, { highWaterMark: 1 })
-    .on('error', () => socket.destroy())
-    .pipe(socket);
+export function splice(stream: Stream, input: Readable, output: Writable): void {
+  const destroy = (): void => {
+    input.destroy();
+    output.destroy();
+  };
+  for (const end of [input, output]) end.on('error', () => stream.reset('the connection is lost'));
+  stream.signal.addEventListener('abort', destroy);
+  void stream.sendBody(input.iterator({ destroyOnReturn: false }));
+  Readable.from(stream.body, { highWaterMark: 1 }).on('error', destroy).pipe(output);
+}
+
+export function spliceTo(stream: Stream, endpoint: Endpoint): void {
+  const socket = connect({ ...endpoint, ...SOCKET_OPTIONS });
+  splice(stream, socket, socket);
 }
 
 const framesTo =
@@ -49,25 +57,39 @@ async function receiveFrames(input: Readable, multiplexer: Multiplexer): Promise
   multiplexer.close('the relay has ended');
 }
 
-/** The host's end. Every connection leads to `server`, whatever the node asks for. */
-export function serveRelay(input: Readable, output: Writable, server: TcpNetConnectOpts): void {
-  const multiplexer: Multiplexer = new Multiplexer(framesTo(output), (stream) =>
-    multiplexer.size > MAX_CONNECTIONS
-      ? stream.reset('too many connections')
-      : splice(stream, connect({ ...server, ...SOCKET_OPTIONS })),
-  );
-  void receiveFrames(input, multiplexer).then(() => output.destroy());
-}
+/** One end of the relay, which opens streams with heads of the type `Request`. */
+export class Relay<Request extends object> {
+  /** Resolves when the other end is gone. */
+  readonly ended: Promise<void>;
+  readonly #multiplexer: Multiplexer;
+  readonly #listeners = new Set<Server>();
 
-/** The node's end. `onEnd` is called when the host is gone. Resolves with the port. */
-export async function openRelay(input: Readable, output: Writable, port: number, onEnd: () => void): Promise<number> {
-  const multiplexer = new Multiplexer(framesTo(output));
-  const listener = createServer(SOCKET_OPTIONS, (socket) => splice(multiplexer.open({}), socket));
-  output.on('error', onEnd);
-  void receiveFrames(input, multiplexer).then(() => {
-    listener.close();
-    onEnd();
-  });
-  await once(listener.listen(port, '127.0.0.1'), 'listening');
-  return (listener.address() as AddressInfo).port;
+  constructor(input: Readable, output: Writable, accept: (stream: Stream, head: unknown) => void) {
+    this.#multiplexer = new Multiplexer(framesTo(output), (stream, head) =>
+      this.#isFull ? stream.reset('too many connections') : accept(stream, head),
+    );
+    const broken = new Promise<void>((resolve) => output.on('error', () => resolve()));
+    this.ended = Promise.race([receiveFrames(input, this.#multiplexer), broken]).then(() => {
+      for (const listener of this.#listeners) listener.close();
+    });
+  }
+
+  get #isFull(): boolean {
+    return this.#multiplexer.size > MAX_CONNECTIONS;
+  }
+
+  open(request: Request): Stream {
+    return this.#multiplexer.open(request);
+  }
+
+  /** Each connection to `endpoint` becomes a stream with this request, until the relay ends. */
+  async listen(endpoint: Endpoint, request: Request): Promise<Server> {
+    const listener = createServer(SOCKET_OPTIONS, (socket) =>
+      this.#isFull ? socket.destroy() : splice(this.open(request), socket, socket),
+    );
+    await once(listener.listen(endpoint), 'listening');
+    this.#listeners.add(listener);
+    // A connection that cannot be accepted, as for lack of descriptors, must not end the process.
+    return listener.on('error', () => {}).on('close', () => this.#listeners.delete(listener));
+  }
 }

@@ -4,7 +4,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { NewCredential } from '../../apiserver/tenants/credentials.ts';
 import { amountOf } from '../../apiserver/tenants/limits.ts';
 import type { HostRequest } from '../../apiserver/tenants/node-hosts.ts';
-import { ENGINES, nodeFlags } from '../../local/flags/nodes.ts';
+import { readAuthorities } from '../../local/flags/node-settings.ts';
+import { ENGINES, nodeFlags, VOLUME_CHOICES } from '../../local/flags/nodes.ts';
 import { kubeconfig } from '../../local/kubeconfig/kubeconfig.ts';
 import { duration } from '../../local/options.ts';
 import { onStopSignal } from '../../local/process/signals.ts';
@@ -20,6 +21,19 @@ const NO_BOUNDARY =
 
 const engineOption = (): Option =>
   new Option('--node-engine <name>', nodeFlags.flags['node-engine'].help).choices(ENGINES);
+
+/** As the flag of `gunwale start`. */
+function listOption(name: 'node-mount' | 'node-registry' | 'node-ca', placeholder: string): Option {
+  const { type, help } = nodeFlags.flags[name];
+  return new Option(`--${name} <${placeholder}>`, help).argParser((text: string, previous?: string[]) => {
+    try {
+      return type.read(text, previous);
+    } catch (error) {
+      // Commander's own error would repeat the value, which may be a URL with a password.
+      throw new UsageError(`--${name}: ${(error as Error).message}.`);
+    }
+  });
+}
 
 function nodeCount(text: string): number {
   if (/^[1-9]\d{0,2}$/.test(text)) return Number(text);
@@ -37,6 +51,10 @@ export function declareNodeHost(parent: Command): void {
     .requiredOption('--memory <size>', 'for all of them together, such as 16Gi; each gets an equal share', size)
     .option('--node-image <name>', nodeFlags.flags['node-image'].help)
     .addOption(engineOption())
+    .addOption(listOption('node-mount', 'host:node'))
+    .addOption(listOption('node-registry', 'registry=url'))
+    .addOption(listOption('node-ca', 'file'))
+    .addOption(new Option('--node-volumes <choice>', nodeFlags.flags['node-volumes'].help).choices(VOLUME_CHOICES))
     .option('--state-dir <dir>', "for the id that names this host's volumes (~/.local/state/gunwale)")
     .addHelpText('after', `\n${NO_BOUNDARY}`)
     .action(async (flags: HostFlags) => (await import('./host.ts')).runHost(flags));
@@ -88,7 +106,8 @@ export function declareImageBuild(parent: Command): void {
     .option('--tag <name>', 'another name than the one that --nodes looks for, as for --node-image')
     .option('--build-arg <name=value>', 'an argument of its Containerfile, such as a mirror; repeatable', repeatable)
     .addOption(engineOption())
-    .action(async ({ kubernetesVersion, tag, buildArg: buildArgs, nodeEngine }: BuildFlags) => {
+    .addOption(listOption('node-ca', 'file'))
+    .action(async ({ kubernetesVersion, tag, buildArg: buildArgs, nodeEngine, nodeCa }: BuildFlags) => {
       const [{ findEngine }, { buildNodeImage, nodeImageName }] = await Promise.all([
         import('./engine.ts'),
         import('./node-image.ts'),
@@ -99,6 +118,7 @@ export function declareImageBuild(parent: Command): void {
       await buildNodeImage(await findEngine(nodeEngine), kubernetesVersion, name, {
         onLine: say,
         buildArgs,
+        authorities: () => readAuthorities(nodeCa),
         signal: stop.signal,
       }).catch((error: unknown) => Promise.reject(stop.signal.reason ?? error));
       process.stdout.write(`${name}\n`);

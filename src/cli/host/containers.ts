@@ -1,27 +1,40 @@
 /**
- * Runs nodes as containers. A container lives only as long as its standard input is open, and the engine then removes
- * it. So none outlasts its host, however that ends. What a node keeps is in a volume.
+ * Runs nodes as containers. A container stops when its standard input closes, and the engine then removes it. So none
+ * outlasts its host by more than its pods' grace periods, however that ends. What a node keeps is in a volume.
  */
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
+import type { NodeSettings } from '../../local/flags/node-settings.ts';
 import { clientFile } from '../../local/project.ts';
 import { UsageError } from '../../local/usage.ts';
 import { containerNodeName } from '../../machinery/meta/container-nodes.ts';
-import { type NodeConfiguration, READY_LINE, RELAY_PORT, WARNING_PREFIX } from '../container-node/protocol.ts';
-import { serveRelay } from '../container-node/relay.ts';
+import {
+  type HostRequest,
+  MAX_STOP_SECONDS,
+  type NodeConfiguration,
+  READY_LINE,
+  RELAY_PORT,
+  WARNING_PREFIX,
+} from '../container-node/protocol.ts';
+import type { Relay } from '../container-node/relay.ts';
 import { isLoopback, type Target } from '../shared/client.ts';
 import { clusterUrl } from '../shared/target.ts';
-import { type Engine, EngineError, HOST_LABEL, MACHINE_LABEL, tailOf } from './engine.ts';
-import { type NodeImages, PROXY_VARIABLES } from './node-image.ts';
+import { type Engine, HOST_LABEL, MACHINE_LABEL, tailOf } from './engine.ts';
+import { failureOf } from './failures.ts';
+import { serveRelay } from './host-relay.ts';
+import type { NodeImages } from './node-image.ts';
+import { type AppliedSettings, applySettings } from './node-settings.ts';
+import { endpointOf } from './proxy.ts';
 import type { NodeRun, NodeRuntime } from './reconciler.ts';
+import { removeVolumes, requireVolume, type VolumeRecord, volumeName } from './volumes.ts';
 
 /** For an engine or a container that hangs. Each step in the container has a shorter limit, and names its own obstacle. */
 const START_MINUTES = 15;
-const STOP_MS = 10_000;
-const REFUSED = /privileged|capabilit|apply caps|operation not permitted|authorization denied/i;
+/** Beyond the time that a node's pods get. */
+const STOP_SECONDS = 10;
 
 export const CONTAINER_FLAGS: readonly string[] = [
   ...['--rm', '--interactive', '--sig-proxy=false'],
@@ -38,33 +51,22 @@ export const CONTAINER_FLAGS: readonly string[] = [
 ];
 
 export interface ContainerOptions {
-  /** Names the host's containers and volumes. */
-  id: string;
+  /** Its id names the host's containers and volumes. */
+  record: VolumeRecord;
+  settings?: NodeSettings;
   /** Throws UsageError. */
   findEngine(): Promise<Engine>;
   images: NodeImages;
   /** Any cluster of the deployment. */
   target(): Target;
-  /** Nodes reach the server through the host, as they always do if its address is loopback. */
-  relays?: boolean;
+  /** The server's own host. Its nodes reach the server through it, and it opens the ports of their load balancers. */
+  isLocal?: boolean;
   /** A node's volume goes with its container. */
   isTemporary?: boolean;
   /** False if this host has never used an engine. */
   mayHaveVolumes?(): boolean;
   /** Of each node. */
   memoryBytes?: number;
-}
-
-/** One message for a container that has ended by itself. */
-function failureOf(engine: Engine, lines: readonly string[], code: unknown): UsageError {
-  const own = lines.findLast((line) => line.startsWith('gunwale: '))?.slice('gunwale: '.length);
-  const cause = (own ?? (lines.length > 0 ? new EngineError(lines).message : `exit code ${code}`)).replace(/\.$/, '');
-  if (REFUSED.test(cause) && (own === undefined || own.includes('not privileged')))
-    return new UsageError(
-      `${engine.name} refuses a privileged container, which a node needs: ${cause}. Use an engine that runs as root and allows --privileged, or use --simulated-nodes.`,
-    );
-  const reason = own === undefined ? `its container has ended: ${cause}` : cause;
-  return new UsageError(`${reason}. See "Troubleshooting" in docs/containers.md.`);
 }
 
 function notReady(engine: Engine, lines: readonly string[]): UsageError {
@@ -82,15 +84,15 @@ export class Containers implements NodeRuntime {
     this.#options = options;
   }
 
-  /** Finds the engine once, and removes the containers that a crash of the machine has left. Throws UsageError. */
+  /** Finds the engine once, and removes the containers that a crash has left. Throws UsageError. */
   engine(): Promise<Engine> {
-    const { findEngine, id, isTemporary } = this.#options;
+    const { findEngine, record, isTemporary } = this.#options;
     this.#engine ??= findEngine()
       .then(async (engine) => {
         const left = isTemporary
           ? []
-          : await engine.run(['ps', '--all', '--quiet', `--filter=label=${HOST_LABEL}=${id}`]);
-        await Promise.all(left.map((container) => remove(engine, container)));
+          : await engine.run(['ps', '--all', '--quiet', `--filter=label=${HOST_LABEL}=${record.id}`]);
+        await Promise.all(left.map((container) => retire(engine, container)));
         return engine;
       })
       .catch((error: unknown) => {
@@ -102,29 +104,29 @@ export class Containers implements NodeRuntime {
 
   async removeVolumes(kept: ReadonlySet<string>): Promise<void> {
     if (this.#options.isTemporary || this.#options.mayHaveVolumes?.() === false) return;
-    const engine = await this.engine();
-    const prefix = this.#volumePrefix;
-    const uidOf = (name: string): string => name.slice(prefix.length, name.lastIndexOf('-'));
-    const names = await engine.run(['volume', 'ls', '--quiet']);
-    const stale = names.filter((name) => name.startsWith(prefix) && !kept.has(uidOf(name)));
-    if (stale.length > 0) await engine.run(['volume', 'rm', ...stale]);
+    await removeVolumes(await this.engine(), this.#options.record, kept);
   }
 
   async run(node: NodeRun): Promise<void> {
     const { cluster, number, signal } = node;
+    const { record, images, isTemporary } = this.#options;
+    const settings = applySettings(this.#options.settings ?? {});
     const engine = await this.engine();
+    const volume = volumeName(record.id, cluster.uid, number);
+    await requireVolume(engine, record, volume);
     const aborted = once(signal, 'abort').then(() => undefined);
-    const image = await Promise.race([this.#options.images.ensure(engine, cluster.version, node.onProgress), aborted]);
+    const image = await Promise.race([images.ensure(engine, cluster.version, node.onProgress), aborted]);
+    const flags = await this.#flags(engine, node, settings, isTemporary ? undefined : volume);
     if (image === undefined || signal.aborted) return;
-    const name = `gunwale-${cluster.name}-${number}-${this.#options.id}`;
-    const key = `${cluster.uid}/${number}`;
-    if (this.#used.delete(key))
+    if (this.#used.delete(volume))
       node.onWarning(
         'it starts again with empty volumes and without loaded images. Only a server with --data keeps them.',
       );
+    const name = `gunwale-${cluster.name}-${number}-${record.id}`;
     const machineId = randomBytes(16).toString('hex');
     const child = engine.spawn([
-      ...this.#arguments(node),
+      'run',
+      ...flags,
       `--name=${name}`,
       `--label=${MACHINE_LABEL}=${machineId}`,
       '--',
@@ -136,65 +138,107 @@ export class Containers implements NodeRuntime {
       if (line.startsWith(WARNING_PREFIX)) node.onWarning(line.slice(WARNING_PREFIX.length));
       if (line !== READY_LINE) return;
       clearTimeout(deadline);
-      if (this.#options.isTemporary) this.#used.add(key);
-      node.onReady();
+      try {
+        if (isTemporary) this.#used.add(volume);
+        else record.setVolumes([...record.volumes, volume]);
+        node.onReady();
+      } catch (error) {
+        late.reject(error);
+      }
     });
+    // Pods need no time to save what is thrown away with the node.
+    const graceOf = (keepsVolume: boolean): number => (keepsVolume || settings.writesToHost ? MAX_STOP_SECONDS : 0);
     const closed = once(child, 'close');
+    let relay: Relay<HostRequest> | undefined;
     let code: unknown;
     try {
-      const connected = this.#connect(child, node, machineId);
-      [code] = (await Promise.race([closed, aborted, late.promise, connected.then(() => closed)])) ?? [];
+      const own = { ...settings.configuration, machineId, stopSeconds: graceOf(!isTemporary) };
+      const connected = this.#connect(child, node, own).then((opened) => {
+        relay = opened;
+        return closed;
+      });
+      [code] = (await Promise.race([closed, aborted, late.promise, connected])) ?? [];
     } finally {
       clearTimeout(deadline);
-      child.stdin.destroy();
-      // The relay reads it, unless that never began.
-      if (child.stdout.readableFlowing === null) child.stdout.resume();
-      const timer = setTimeout(() => child.kill('SIGKILL'), STOP_MS);
-      const [exitCode] = await closed.finally(() => clearTimeout(timer));
+      const exitCode = await stop(child, closed, relay, graceOf(!isTemporary && !node.isRemoved()), node.hurry);
       // The engine's client has not seen the container's end.
       if (exitCode !== 0) await remove(engine, name);
     }
     if (!signal.aborted) throw failureOf(engine, lines, code);
   }
 
-  get #volumePrefix(): string {
-    return `gunwale-${this.#options.id}-`;
-  }
-
-  #arguments({ cluster, number }: NodeRun): string[] {
-    const { id, isTemporary, memoryBytes } = this.#options;
+  async #flags(engine: Engine, { number }: NodeRun, settings: AppliedSettings, volume?: string): Promise<string[]> {
+    const { record, memoryBytes } = this.#options;
     return [
-      'run',
       ...CONTAINER_FLAGS,
+      // Docker refuses a privileged container whose users are remapped.
+      ...((await engine.info()).remapsUsers ? ['--userns=host'] : []),
       `--hostname=${containerNodeName(number)}`,
-      `--label=${HOST_LABEL}=${id}`,
-      `--volume=${isTemporary ? '' : `${this.#volumePrefix}${cluster.uid}-${number}:`}/var`,
+      `--label=${HOST_LABEL}=${record.id}`,
+      `--volume=${volume === undefined ? '' : `${volume}:`}/var`,
       ...(memoryBytes === undefined ? [] : [`--memory=${memoryBytes}`]),
-      ...PROXY_VARIABLES.filter((variable) => process.env[variable]).map((variable) => `--env=${variable}`),
+      ...settings.flags,
     ];
   }
 
   /** Sends what entrypoint.sh reads. The container starts while the server issues the token. */
-  async #connect({ stdin, stdout }: ChildProcessWithoutNullStreams, node: NodeRun, machineId: string): Promise<void> {
+  async #connect(
+    { stdin, stdout }: ChildProcessWithoutNullStreams,
+    node: NodeRun,
+    own: AppliedSettings['configuration'] & Pick<NodeConfiguration, 'machineId' | 'stopSeconds'>,
+  ): Promise<Relay<HostRequest>> {
+    const { isLocal, memoryBytes } = this.#options;
     const program = readFileSync(clientFile);
     stdin.write(`${program.length}\n`);
     stdin.write(program);
     const { server, authority, serverName } = this.#options.target();
-    const { hostname, port } = new URL(server);
-    const host = hostname.replace(/^\[(.*)\]$/, '$1');
-    const relays = this.#options.relays || isLoopback(server);
+    const endpoint = endpointOf(new URL(server));
+    const relays = isLocal || isLoopback(server);
+    const { token, featureGates } = await node.token();
     const configuration: NodeConfiguration = {
+      ...own,
       name: containerNodeName(node.number),
-      machineId,
       server: clusterUrl(relays ? `https://127.0.0.1:${RELAY_PORT}` : server, node.cluster.name),
-      token: await node.token(),
+      token,
       authority,
-      serverName: serverName || (relays && host !== '127.0.0.1' ? nameInCertificate(host) : undefined),
+      serverName:
+        serverName || (relays && endpoint.host !== '127.0.0.1' ? nameInCertificate(endpoint.host) : undefined),
       version: node.cluster.version,
-      memoryBytes: this.#options.memoryBytes,
+      featureGates,
+      memoryBytes,
     };
     stdin.write(`${JSON.stringify(configuration)}\n`);
-    serveRelay(stdout, stdin, { host, port: Number(port || 443) });
+    const loadBalancers = isLocal ? { clusterUid: node.cluster.uid, warn: node.onWarning } : undefined;
+    return serveRelay(stdout, stdin, { server: endpoint, forwards: own.forwards, loadBalancers });
+  }
+}
+
+/** Resolves with the exit code of the engine's client. The relay stays open, so the pods reach the API while they end. */
+async function stop(
+  child: ChildProcessWithoutNullStreams,
+  closed: Promise<unknown[]>,
+  relay: Relay<HostRequest> | undefined,
+  graceSeconds: number,
+  hurry: AbortSignal,
+): Promise<unknown> {
+  let timer: NodeJS.Timeout | undefined;
+  const request = (seconds: number): void => {
+    relay?.open({ type: 'stop', seconds });
+    clearTimeout(timer);
+    timer = setTimeout(() => child.kill('SIGKILL'), (seconds + STOP_SECONDS) * 1000);
+  };
+  const endNow = (): void => request(0);
+  if (relay === undefined) {
+    child.stdin.destroy();
+    child.stdout.resume();
+  }
+  request(relay === undefined || hurry.aborted ? 0 : graceSeconds);
+  hurry.addEventListener('abort', endNow);
+  try {
+    return (await closed)[0];
+  } finally {
+    hurry.removeEventListener('abort', endNow);
+    clearTimeout(timer);
   }
 }
 
@@ -206,3 +250,10 @@ const remove = (engine: Engine, container: string): Promise<unknown> =>
   engine
     .run(['rm', '--force', '--volumes', ...(engine.name === 'podman' ? ['--time=0'] : []), container])
     .catch(() => undefined);
+
+/** The container of a host that was killed may still be stopping its pods. */
+const retire = (engine: Engine, container: string): Promise<unknown> =>
+  engine
+    .run(['stop', '-t', String(MAX_STOP_SECONDS + STOP_SECONDS), container])
+    .catch(() => undefined)
+    .then(() => remove(engine, container));

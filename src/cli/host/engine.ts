@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers';
 import { ENGINES, type EngineName } from '../../local/flags/nodes.ts';
 import { OWN_SESSION } from '../../local/platform/children.ts';
 import { UsageError } from '../../local/usage.ts';
+import { type EngineInfo, obstacleOf, parseEngineInfo } from './engine-info.ts';
 
 /** On every container, with the id of its host. */
 export const HOST_LABEL = 'dev.gunwale.host';
@@ -42,16 +43,27 @@ export function tailOf(input: NodeJS.ReadableStream, onLine?: (line: string) => 
   return tail;
 }
 
+interface ProgressOptions {
+  onLine(line: string): void;
+  signal?: AbortSignal | undefined;
+  input?: Uint8Array;
+  /** Added to the environment. */
+  env?: NodeJS.ProcessEnv;
+}
+
 export class Engine {
   readonly name: EngineName;
+  #info: Promise<EngineInfo> | undefined;
 
   constructor(name: EngineName) {
     this.name = name;
   }
 
   /** Ctrl-C does not reach it, so that this process decides when it ends. */
-  spawn(args: readonly string[], signal?: AbortSignal): ChildProcessWithoutNullStreams {
-    const child = spawn(this.name, args, { ...OWN_SESSION, signal });
+  spawn(args: readonly string[], signal?: AbortSignal, variables?: NodeJS.ProcessEnv): ChildProcessWithoutNullStreams {
+    // A node does not work under emulation.
+    const env = { ...process.env, DOCKER_DEFAULT_PLATFORM: undefined, ...variables };
+    const child = spawn(this.name, args, { ...OWN_SESSION, signal, env });
     child.stdin.on('error', () => {});
     return child;
   }
@@ -66,12 +78,21 @@ export class Engine {
   }
 
   /** For a command that takes long. Throws EngineError. */
-  async runWithProgress(args: readonly string[], onLine: (line: string) => void, signal?: AbortSignal): Promise<void> {
-    const child = this.spawn(args, signal);
-    child.stdin.end();
+  async runWithProgress(args: readonly string[], { onLine, signal, input, env }: ProgressOptions): Promise<void> {
+    const child = this.spawn(args, signal, env);
+    child.stdin.end(input);
     const tail = tailOf(child.stderr, onLine, tailOf(child.stdout, onLine));
     const [code] = await once(child, 'close');
     if (code !== 0) throw new EngineError(tail);
+  }
+
+  /** Asks once. An engine that does not answer is tried as it is. */
+  info(): Promise<EngineInfo> {
+    this.#info ??= this.run(['info', '--format={{json .}}'], AbortSignal.timeout(PROBE_MS)).then(
+      (lines) => parseEngineInfo(lines.join('\n')),
+      () => parseEngineInfo(''),
+    );
+    return this.#info;
   }
 }
 
@@ -88,12 +109,21 @@ async function probe(engine: Engine): Promise<string | 'missing' | undefined> {
   }
 }
 
+async function probeForNodes(engine: Engine): Promise<string | 'missing' | undefined> {
+  const [problem, info] = await Promise.all([probe(engine), engine.info()]);
+  const obstacle = obstacleOf(info);
+  return problem ?? (obstacle && `${engine.name} ${obstacle}`);
+}
+
+/** As {@link findEngine}, for an engine that is to run nodes. */
+export const findNodeEngine = (chosen?: EngineName): Promise<Engine> => findEngine(chosen, probeForNodes);
+
 /** The chosen engine, or else the first that works. Throws UsageError. */
-export async function findEngine(chosen?: EngineName): Promise<Engine> {
+export async function findEngine(chosen?: EngineName, check: typeof probe = probe): Promise<Engine> {
   const problems: string[] = [];
   for (const name of chosen === undefined ? ENGINES : [chosen]) {
     const engine = new Engine(name);
-    const problem = await probe(engine);
+    const problem = await check(engine);
     if (problem === undefined) return engine;
     if (problem !== 'missing') problems.push(problem);
   }

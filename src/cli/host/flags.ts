@@ -1,4 +1,4 @@
-import type { EngineName } from '../../local/flags/nodes.ts';
+import type { EngineName, VolumeChoice } from '../../local/flags/nodes.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { TargetFlags } from '../shared/target.ts';
 
@@ -11,6 +11,10 @@ export interface HostFlags extends TargetFlags, EngineFlags {
   /** Bytes. */
   memory: number;
   nodeImage?: string;
+  nodeMount?: string[];
+  nodeRegistry?: string[];
+  nodeCa?: string[];
+  nodeVolumes?: VolumeChoice;
   stateDir?: string;
 }
 
@@ -22,4 +26,5 @@ export interface BuildFlags extends EngineFlags {
   kubernetesVersion: Release;
   tag?: string;
   buildArg?: string[];
+  nodeCa?: string[];
 }

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { formatBytes } from '../../apiserver/tenants/limits.ts';
 import { type HostInfo, LOCAL_HOST } from '../../apiserver/tenants/node-hosts.ts';
 import { lockFolder } from '../../local/data/folder-lock.ts';
+import { type NodeSettings, readAuthorities } from '../../local/flags/node-settings.ts';
 import { onStopSignal } from '../../local/process/signals.ts';
 import { UsageError } from '../../local/usage.ts';
 import { HOST_PATH } from '../../protocol/services/node-host.ts';
@@ -16,9 +17,10 @@ import { Containers } from './containers.ts';
 import type { HostFlags } from './flags.ts';
 import { HostIdentity, requireSameAddress } from './identity.ts';
 import { NodeImages } from './node-image.ts';
+import { applySettings } from './node-settings.ts';
 import { NodeHost } from './reconciler.ts';
 
-/** The node's own programs take about half of it. */
+/** The node's own programs take most of it. */
 const MIN_NODE_BYTES = 512 << 20;
 const NEW_CREDENTIAL = 'Create one with "gunwale node host-kubeconfig".';
 
@@ -46,6 +48,13 @@ export async function runHost(flags: HostFlags): Promise<void> {
   const memoryBytes = Math.floor(memory / maxNodes);
   if (memoryBytes < MIN_NODE_BYTES)
     throw new UsageError(`Each of ${maxNodes} nodes needs 512Mi or more: raise --memory, or lower --max-nodes.`);
+  const settings: NodeSettings = {
+    'node-mount': flags.nodeMount,
+    'node-registry': flags.nodeRegistry,
+    'node-ca': flags.nodeCa,
+  };
+  // A file that is missing should end the command, and not fail each node.
+  applySettings(settings);
   const system = systemClient(flags);
   const grant = await grantOf(system);
   const folder = stateFolder(flags, grant);
@@ -54,28 +63,30 @@ export async function runHost(flags: HostFlags): Promise<void> {
   const stop = new AbortController();
   try {
     requireSameAddress(folder, system.target.server);
-    const identity = new HostIdentity(folder, say);
-    const { id } = identity;
+    const identity = new HostIdentity(folder, say, flags.nodeVolumes);
+    const authorities = (): string => readAuthorities(flags.nodeCa);
     const runtime = new Containers({
-      id,
+      record: identity,
+      settings,
       findEngine: () => identity.engine(nodeEngine),
-      images: new NodeImages(nodeImage, { onLine: say, signal: stop.signal }),
+      images: new NodeImages(nodeImage, { onLine: say, signal: stop.signal, authorities }),
       target: () => system.target,
       memoryBytes,
     });
     const engine = await runtime.engine();
-    onStopSignal(() => stop.abort());
+    const { memoryBytes: available = Infinity } = await engine.info();
+    if (memory > available)
+      say(
+        `Warning: ${engine.name} has only ${formatBytes(available)} of memory, so full nodes will be killed. Lower --memory.`,
+      );
     const served = [
       ...grant.owners.map((owner) => `owner ${owner}`),
       ...grant.clusters.map(({ name }) => `cluster ${name}`),
     ];
     say(`Host ${grant.name} serves ${served.join(', ')}.`);
-    process.stdout.write(
-      `Ready: up to ${maxNodes} nodes of ${formatBytes(memoryBytes)} each, with ${engine.name}. Ctrl-C stops them.\n`,
-    );
     const isFatal = (error: unknown): boolean => hasStatus(error, 401);
     const host = new NodeHost({
-      id,
+      id: identity.id,
       capacity: maxNodes,
       system: () => system,
       runtime,
@@ -83,6 +94,10 @@ export async function runHost(flags: HostFlags): Promise<void> {
       inform: say,
       warn: (line) => say(line),
     });
+    onStopSignal(() => (stop.signal.aborted ? host.hurry() : stop.abort()));
+    process.stdout.write(
+      `Ready: up to ${maxNodes} nodes of ${formatBytes(memoryBytes)} each, with ${engine.name}. Ctrl-C stops them.\n`,
+    );
     await host.run(stop.signal).catch((error: unknown) => {
       throw isFatal(error) ? revoked() : error;
     });

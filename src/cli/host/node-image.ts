@@ -1,23 +1,23 @@
 /** The image of a node: built from `image/Containerfile` on first use, and tagged by all that went into it. */
 import { createHash } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { withTemporaryFolder } from '../../local/data/throwaway.ts';
+import { createTar } from 'nanotar';
 import { readProjectFile } from '../../local/project.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import { type Engine, EngineError } from './engine.ts';
+import { buildProxy, loopbackProxies, proxyVariables } from './proxy.ts';
 
 const FOLDER = 'src/cli/host/image';
 const FILES = [
   'Containerfile',
   'containerd.toml',
+  'download.sh',
   'entrypoint.sh',
+  'keep-files.sh',
   'kubelet.conf',
   'pause-image.sh',
   'protect-host.sh',
 ];
-export const PROXY_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'NO_PROXY'].flatMap((name) => [name, name.toLowerCase()]);
 
 /** The SHA-512 of the node binaries, from Kubernetes' changelog. */
 const KUBERNETES: Readonly<Record<Release, { version: string; amd64: string; arm64: string }>> = {
@@ -42,6 +42,8 @@ export interface BuildOptions {
   signal?: AbortSignal | undefined;
   /** `NAME=VALUE`. These replace the defaults, as for a mirror. */
   buildArgs?: readonly string[] | undefined;
+  /** Further CA certificates for the downloads, as PEM. Throws UsageError. */
+  authorities?(): string;
 }
 
 /** A checkout on Windows may have other line ends. */
@@ -65,9 +67,17 @@ export function nodeImageName(release: Release): string {
 /** An engine ends a failed build with the text of its step. The cause is what that step printed. */
 function causeOf({ lines, message }: EngineError): string {
   const printed = lines.findLast((line) =>
-    /(?:^|\s)(?:curl: \(\d+\)|sha512sum: WARNING|E: |Nodes run on \w+ and \w+, not on \w)/.test(line),
+    /(?:^|\s)(?:curl: \(\d+\)|E: |Nodes run on \w+ and \w+, not on \w)/.test(line),
   );
   return (printed ?? message).replace(/\.$/, '');
+}
+
+function remedyFor(cause: string): string {
+  const [proxy] = loopbackProxies();
+  if (/x509:|SSL certificate|curl: \(60\)/.test(cause))
+    return "If the network replaces certificates, pass its CA with --node-ca, and add it to the engine's own";
+  if (proxy === undefined) return 'Check the network and HTTPS_PROXY';
+  return `${proxy.variable} is on loopback (${proxy.url.host}), which the engine and its builds may not reach. Give the proxy an address that they can reach`;
 }
 
 export async function buildNodeImage(
@@ -77,18 +87,35 @@ export async function buildNodeImage(
   options: BuildOptions,
 ): Promise<void> {
   const { onLine, signal, buildArgs = [] } = options;
-  const proxies = PROXY_VARIABLES.filter((name) => process.env[name]);
-  const args = [...defaultArgs(release), ...proxies, ...buildArgs].map((arg) => `--build-arg=${arg}`);
-  await withTemporaryFolder(async (folder) => {
-    for (const [name, text] of contextFiles()) writeFileSync(join(folder, name), text, { mode: 0o644 });
-    const build = ['build', '--force-rm', `--tag=${tag}`, `--file=${join(folder, 'Containerfile')}`, ...args, folder];
-    await engine.runWithProgress(build, onLine, signal).catch((error: unknown) => {
-      if (!(error instanceof EngineError)) throw error;
-      throw new UsageError(
-        `The node image could not be built: ${causeOf(error)}. Check the network and HTTPS_PROXY, or name a prebuilt image with --node-image.`,
-      );
-    });
+  const args = [...defaultArgs(release), ...proxyVariables(), ...buildArgs].map((arg) => `--build-arg=${arg}`);
+  const { flags, env } = buildProxy(await engine.info());
+  const files = [...contextFiles(), ['authorities.crt', options.authorities?.() ?? ''] as const];
+  // On standard input, because an engine from a snap cannot read temporary folders. Docker knows only this name there.
+  const input = createTar(
+    files.map(([name, data]) => ({ name: name === 'Containerfile' ? 'Dockerfile' : name, data })),
+    { attrs: { mode: '644', uid: 0, gid: 0 } },
+  );
+  const build = ['build', '--force-rm', `--tag=${tag}`, ...flags, ...args, '-'];
+  await engine.runWithProgress(build, { onLine, signal, input, env }).catch((error: unknown) => {
+    if (!(error instanceof EngineError)) throw error;
+    const cause = causeOf(error);
+    throw new UsageError(
+      `The node image could not be built: ${cause}. ${remedyFor(cause)}, or name a prebuilt image with --node-image.`,
+    );
   });
+}
+
+/** Why the engine cannot run the image yet, or undefined. */
+async function lackOf(engine: Engine, name: string): Promise<string | undefined> {
+  const [found, { architecture }] = await Promise.all([
+    engine.run(['image', 'inspect', '--format={{.Architecture}}', '--', name]).catch(() => undefined),
+    engine.info(),
+  ]);
+  if (found === undefined) return 'is missing';
+  const [built = architecture] = found;
+  return architecture === undefined || built === architecture
+    ? undefined
+    : `is for ${built}, and ${engine.name} runs on ${architecture}`;
 }
 
 /** Builds or pulls each image once, however many nodes wait for it. */
@@ -106,12 +133,7 @@ export class NodeImages {
   /** `onWait` is told if the image is not there yet. Throws UsageError. */
   async ensure(engine: Engine, release: Release, onWait: (what: string) => void): Promise<string> {
     const name = this.#chosen ?? nodeImageName(release);
-    const isPresent = (): Promise<boolean> =>
-      engine.run(['image', 'inspect', '--format={{.Id}}', '--', name]).then(
-        () => true,
-        () => false,
-      );
-    if (!this.#pending.has(name) && (await isPresent())) return name;
+    if (!this.#pending.has(name) && (await lackOf(engine, name)) === undefined) return name;
     onWait(this.#chosen === undefined ? 'building the node image, which takes a few minutes' : `pulling ${name}`);
     const pending =
       this.#pending.get(name) ?? this.#fetch(engine, release, name).finally(() => this.#pending.delete(name));
@@ -126,10 +148,13 @@ export class NodeImages {
       onLine(`Building the node image ${name}. This happens once.`);
       return buildNodeImage(engine, release, name, this.#options);
     }
-    await engine.runWithProgress(['pull', '--', name], onLine, signal).catch(({ message }: Error) => {
+    const before = await lackOf(engine, name);
+    await engine.runWithProgress(['pull', '--', name], { onLine, signal }).catch(({ message }: Error) => {
       throw new UsageError(
-        `The node image ${name} could not be pulled: ${message}. Check its name and the network, or omit --node-image to build one.`,
+        `The node image ${name} ${before}, and could not be pulled: ${message}. Check its name and the network, or pass --node-image= to build one.`,
       );
     });
+    const after = await lackOf(engine, name);
+    if (after !== undefined) throw new UsageError(`The node image ${name} ${after}. Pass --node-image= to build one.`);
   }
 }

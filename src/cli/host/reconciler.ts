@@ -8,17 +8,21 @@ import type {
   HostSync,
   NodeReport,
   NodeState,
+  NodeToken,
   NodeTokenRequest,
 } from '../../apiserver/tenants/node-hosts.ts';
 import { containerNodeName } from '../../machinery/meta/container-nodes.ts';
 import { HOST_CHANGES_PATH, HOST_PATH, HOST_WAIT_MS } from '../../protocol/services/node-host.ts';
 import { backoff } from '../../util/delay.ts';
 import { backoffMs } from '../agent/backoff.ts';
+import { MAX_STOP_SECONDS } from '../container-node/protocol.ts';
 import type { Client } from '../shared/client.ts';
 
 /** In case a change has gone unnoticed. */
 const RESYNC_MS = 600_000;
 const FAREWELL_MS = 2_000;
+/** A stop that takes longer says what it waits for. */
+const QUIET_STOP_MS = 2_000;
 const [FIRST_RETRY_MS, MAX_RETRY_MS] = [1_000, 300_000];
 /** A node that fails sooner after it was Ready counts as failing. */
 const STABLE_MS = 60_000;
@@ -27,9 +31,14 @@ export interface NodeRun {
   cluster: Assignment;
   /** Starts at 1. */
   number: number;
+  /** Stops the node. Its pods get their grace periods. */
   signal: AbortSignal;
+  /** Cuts those short. */
+  hurry: AbortSignal;
+  /** After `signal`: whether the node's volume is about to be removed. */
+  isRemoved(): boolean;
   /** Asks the server for a join token. */
-  token(): Promise<string>;
+  token(): Promise<NodeToken>;
   onProgress(message: string): void;
   onWarning(message: string): void;
   onReady(): void;
@@ -59,18 +68,24 @@ interface Node {
   readonly cluster: Assignment;
   readonly number: number;
   readonly stop: AbortController;
+  readonly hurry: AbortController;
+  isRemoved?: boolean;
   ended?: Promise<void>;
   state: NodeState;
   message: string;
 }
 
-const keyOf = ({ uid, version }: Assignment, number: number): string => `${uid}/${version}/${number}`;
+/** A node restarts when its key changes. */
+const keyOf = ({ uid, version, settingsDigest = '' }: Assignment, number: number): string =>
+  `${uid}/${version}/${settingsDigest}/${number}`;
 const pause = (ms: number, signal: AbortSignal): Promise<void> =>
   sleep(ms, undefined, { signal }).catch(() => undefined);
 
 export class NodeHost {
   readonly #options: HostOptions;
   readonly #nodes = new Map<string, Node>();
+  /** Their pods are ending, which holds up no other node. */
+  readonly #stopping = new Set<Node>();
   /** Aborted when a node has something to report. */
   #news = new AbortController();
   /** The uids of the clusters whose volumes remain. */
@@ -86,6 +101,11 @@ export class NodeHost {
   nextSync(): Promise<void> {
     this.#news.abort();
     return new Promise((resolve) => this.#onSync.push(resolve));
+  }
+
+  /** Ends the nodes that are stopping, and those that have yet to, without waiting for their pods. */
+  hurry(): void {
+    for (const node of [...this.#nodes.values(), ...this.#stopping]) node.hurry.abort();
   }
 
   /** Resolves after `signal`, when every node has ended. Nodes keep running while the server cannot be reached. */
@@ -109,7 +129,10 @@ export class NodeHost {
       );
       const farewell =
         reports.length > 0 && this.#sync(reports, AbortSignal.timeout(FAREWELL_MS), true).catch(() => undefined);
-      await Promise.all([this.#stopNodes([...this.#nodes.keys()]), farewell]);
+      for (const key of [...this.#nodes.keys()]) this.#stopNode(key, false);
+      const notice = `Waiting up to ${MAX_STOP_SECONDS} s for the pods to end. A second Ctrl-C kills them.`;
+      const timer = setTimeout(() => this.#options.warn(notice), QUIET_STOP_MS);
+      await Promise.all([this.#untilStopped(() => true), farewell]).finally(() => clearTimeout(timer));
     }
   }
 
@@ -132,10 +155,14 @@ export class NodeHost {
         ),
       ),
     );
-    await this.#stopNodes([...this.#nodes.keys()].filter((key) => !wanted.has(key)));
+    const kept = new Set(clusters.map(({ uid }) => uid));
+    const isRemoved = ({ cluster }: Node): boolean => !kept.has(cluster.uid);
+    for (const [key, node] of this.#nodes) if (!wanted.has(key)) this.#stopNode(key, isRemoved(node));
+    // Their volumes go next, and a new cluster may have their names.
+    await this.#untilStopped(isRemoved);
     for (const [key, { cluster, number }] of wanted)
       if (!this.#nodes.has(key) && !signal.aborted) this.#nodes.set(key, this.#startNode(cluster, number));
-    await this.#removeVolumes(clusters.map(({ uid }) => uid));
+    await this.#removeVolumes([...kept]);
     for (const resolve of this.#onSync.splice(0, waiting)) resolve();
     return revision;
   }
@@ -184,20 +211,27 @@ export class NodeHost {
   }
 
   #startNode(cluster: Assignment, number: number): Node {
-    const node: Node = { cluster, number, stop: new AbortController(), state: 'Starting', message: 'starting' };
-    node.ended = this.#keepRunning(node);
+    const [stop, hurry] = [new AbortController(), new AbortController()];
+    const node: Node = { cluster, number, stop, hurry, state: 'Starting', message: 'starting' };
+    const hasSameVolume = (other: Node): boolean => other.cluster.uid === cluster.uid && other.number === number;
+    node.ended = this.#untilStopped(hasSameVolume).then(() => this.#keepRunning(node));
     return node;
   }
 
-  async #stopNodes(keys: readonly string[]): Promise<void> {
-    const stop = async (key: string): Promise<void> => {
-      const node = this.#nodes.get(key)!;
-      this.#nodes.delete(key);
-      node.stop.abort();
-      await node.ended;
+  #stopNode(key: string, isRemoved: boolean): void {
+    const node = this.#nodes.get(key)!;
+    this.#nodes.delete(key);
+    this.#stopping.add(node);
+    node.isRemoved = isRemoved;
+    node.stop.abort();
+    node.ended = node.ended!.then(() => {
+      this.#stopping.delete(node);
       this.#options.inform(`Stopped node ${containerNodeName(node.number)} of cluster ${node.cluster.name}.`);
-    };
-    await Promise.all(keys.map(stop));
+    });
+  }
+
+  #untilStopped(isAwaited: (node: Node) => boolean): Promise<unknown> {
+    return Promise.all([...this.#stopping].filter(isAwaited).map(({ ended }) => ended));
   }
 
   /** A node that has failed counts as failed until it is Ready, so that its cause stays visible during the next attempt. */
@@ -217,7 +251,9 @@ export class NodeHost {
           cluster,
           number,
           signal: stop.signal,
-          token: async () => (await system().json<{ token: string }>('POST', `${HOST_PATH}/token`, request)).token,
+          hurry: node.hurry.signal,
+          isRemoved: () => node.isRemoved === true,
+          token: () => system().json<NodeToken>('POST', `${HOST_PATH}/token`, request),
           onProgress: (message) => node.state === 'Failed' || report('Starting', message),
           onWarning: (message) => warn(`Warning: ${title}: ${message}`),
           onReady() {

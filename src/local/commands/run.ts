@@ -44,7 +44,7 @@ export function run(flags: string[], command: readonly string[], launch: typeof 
       await cluster.drain(force.signal);
       return exitCode;
     } finally {
-      await cluster.stop();
+      await cluster.stop(force.signal);
       running?.close();
     }
   });

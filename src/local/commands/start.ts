@@ -31,7 +31,7 @@ export async function start(args: string[], launch: typeof startCluster = startC
     await once(stopping, 'abort');
     await cluster.drain(force);
   }
-  await cluster.stop();
+  await cluster.stop(force);
   return 0;
 }
 

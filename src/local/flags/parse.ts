@@ -54,7 +54,8 @@ export function readFlags(occurrences: readonly Occurrence[]): ParsedFlags {
       values[name] = type.read(text, values[name]);
     } catch (error) {
       const reason = (error as Error).message.replace(/\.$/, '');
-      throw new UsageError(`invalid argument ${JSON.stringify(text)} for --${written}: ${reason}.`);
+      const withoutPassword = text.replace(/:\/\/[^/@:]*:[^/@]*@/, '://***@');
+      throw new UsageError(`invalid argument ${JSON.stringify(withoutPassword)} for --${written}: ${reason}.`);
     }
     given[name] = type.repeatable ? [given[name], text].filter(Boolean).join() : text;
   }

@@ -1,14 +1,20 @@
 /** The nodes of `spec.nodes`, each of which is one container on a node host. */
-import { at, objects, texts } from '../api/fields.ts';
+import { at, objects, text, texts } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 
 export const MAX_CONTAINER_NODES = 32;
 export const CONTAINER_NODE_LABEL = 'gunwale.dev/container-node';
-/** Of their credentials. It has the rights of kube-proxy, CoreDNS and the volume provisioner. */
+/** Of their credentials. It has the rights of the add-ons that run in a node, such as kube-proxy. */
 export const CONTAINER_NODE_GROUP = 'gunwale:container-nodes';
 export const LOCAL_PROVISIONER = 'gunwale.dev/local-path';
 /** Each volume is a folder below this one, on its node. */
 export const VOLUME_FOLDER = '/var/lib/gunwale-volumes';
+
+/** Of the addresses that simulated nodes give load balancers. Real nodes replace them. */
+export const SIMULATED_RANGE = '198.18.';
+/** Says whether the node enforces NetworkPolicies, unless its host is of 0.4.0. A node may set no label of gunwale.dev. */
+export const ENFORCEMENT_LABEL = 'gunwale.node.kubernetes.io/network-policies';
+export type Enforcement = 'enforced' | 'no-kernel-support' | 'old-image';
 
 /** `number` starts at 1. */
 export const containerNodeName = (number: number): string => `gunwale-${number}`;
@@ -42,3 +48,17 @@ export function nodeOfVolume(volume: KubeObject): string {
   const [term] = objects(at(volume, 'spec', 'nodeAffinity', 'required', 'nodeSelectorTerms'));
   return texts(objects(term?.matchExpressions)[0]?.values)[0] ?? '';
 }
+
+export const isLoopbackIPv4 = (address: string): boolean => /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(address);
+
+const addressesOf = (service: KubeObject): JsonObject[] => objects(at(service, 'status', 'loadBalancer', 'ingress'));
+
+/** Whether every address of the Service's load balancer is one that a node host could have given it. */
+export const hasOnlyHostAddresses = (service: KubeObject): boolean =>
+  addressesOf(service).every(({ ip, ipMode, hostname }) => isLoopbackIPv4(text(ip)) && ipMode === 'Proxy' && !hostname);
+
+/** A Service with a class, or with an address from another controller, is left to that controller. */
+export const isServedByNodes = (service: KubeObject): boolean =>
+  at(service, 'spec', 'type') === 'LoadBalancer' &&
+  !at(service, 'spec', 'loadBalancerClass') &&
+  (hasOnlyHostAddresses(service) || addressesOf(service).every(({ ip }) => text(ip).startsWith(SIMULATED_RANGE)));

@@ -25,7 +25,7 @@ export function unsupported(claim: KubeObject): string | undefined {
   return (dataSource ?? dataSourceRef) === undefined ? undefined : 'it cannot fill a volume from a data source';
 }
 
-export const referenceTo = ({ metadata: { namespace, name, uid } }: KubeObject): JsonObject => ({
+const referenceTo = ({ metadata: { namespace, name, uid } }: KubeObject): JsonObject => ({
   apiVersion: 'v1',
   kind: 'PersistentVolumeClaim',
   namespace,

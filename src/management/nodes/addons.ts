@@ -1,4 +1,4 @@
-/** The objects that a cluster needs for container nodes, which run kube-proxy, DNS and the provisioner themselves. */
+/** The objects that a cluster needs for container nodes, which run their add-ons, such as kube-proxy and DNS, themselves. */
 import { DEFAULT_STORAGE_CLASS, defaultStorageClassOf } from '../../apiserver/admission/default-classes.ts';
 import { clusterDnsAddress } from '../../apiserver/config/fields/network.ts';
 import type { Config } from '../../apiserver/config/index.ts';
@@ -15,9 +15,11 @@ const READ = ['get', 'list', 'watch'];
 
 const RULES: JsonObject[] = [
   { apiGroups: [''], resources: ['namespaces', 'nodes', 'persistentvolumeclaims', 'services'], verbs: READ },
+  { apiGroups: [''], resources: ['pods'], verbs: ['list', 'watch'] },
+  { apiGroups: [''], resources: ['services/status'], verbs: ['patch'] },
   { apiGroups: [''], resources: ['persistentvolumes'], verbs: [...READ, 'create', 'delete'] },
   { apiGroups: ['discovery.k8s.io'], resources: ['endpointslices'], verbs: READ },
-  { apiGroups: ['networking.k8s.io'], resources: ['servicecidrs'], verbs: READ },
+  { apiGroups: ['networking.k8s.io'], resources: ['networkpolicies', 'servicecidrs'], verbs: READ },
   { apiGroups: ['storage.k8s.io'], resources: ['storageclasses'], verbs: READ },
 ];
 

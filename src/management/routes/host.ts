@@ -12,6 +12,7 @@ import {
   type HostGrant,
   type HostInfo,
   NODE_STATES,
+  type NodeToken,
   type NodeTokenRequest,
 } from '../../apiserver/tenants/node-hosts.ts';
 import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
@@ -140,5 +141,5 @@ export const serveHostToken: PathHandler = async (ctx, policy, deps) => {
     );
     throw error;
   });
-  return respondJson({ token }, 201);
+  return respondJson({ token, featureGates: config.featureGates } satisfies NodeToken, 201);
 };

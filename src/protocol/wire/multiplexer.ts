@@ -172,7 +172,7 @@ export class Stream {
   }
 }
 
-/** One end of a connection. Only the end without `accept` opens streams. */
+/** One end of a connection. Only an end with `accept` takes streams. */
 export class Multiplexer {
   /** Called when the last open stream has ended. */
   onIdle: (() => void) | undefined;

@@ -1,10 +1,10 @@
 /**
- * Limits the rights that a container node has for its provisioner. RBAC cannot: a volume of the node's own design could name
+ * Limits the rights that a container node has for its add-ons. RBAC cannot: a volume of the node's own design could name
  * any Secret, which the Node authorizer would then let it read.
  */
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import { LOCAL_PROVISIONER } from '../../../machinery/meta/container-nodes.ts';
+import { hasOnlyHostAddresses, isServedByNodes, LOCAL_PROVISIONER } from '../../../machinery/meta/container-nodes.ts';
 import {
   awaitsNode,
   isProvisionedOn,
@@ -72,9 +72,23 @@ async function restrictVolume(attributes: Attributes, node: string): Promise<voi
   throw refusal(attributes, `node ${JSON.stringify(node)} ${why}`);
 }
 
+/** With another address, a node could take the traffic that pods send to it. */
+function restrictService(attributes: Attributes, node: string): void {
+  const { object, old, subresource } = attributes;
+  if (subresource !== 'status') return;
+  const rest = ({ metadata, status }: KubeObject): JsonObject => ({
+    metadata: { ...metadata, managedFields: undefined },
+    conditions: mapOf(status).conditions,
+  });
+  if (isServedByNodes(old!) && hasOnlyHostAddresses(object!) && deepEqual(rest(object!), rest(old!))) return;
+  const why = 'can only give loopback addresses, to LoadBalancer Services that have no other controller';
+  throw refusal(attributes, `node ${JSON.stringify(node)} ${why}`);
+}
+
 export async function restrictContainerNode(attributes: Attributes, node: string): Promise<void> {
   const { group, resource } = attributes.resource;
   if (group === '' && resource === 'persistentvolumes') return restrictVolume(attributes, node);
+  if (group === '' && resource === 'services') return restrictService(attributes, node);
   if (group === 'certificates.k8s.io' && resource === 'certificatesigningrequests')
     throw refusal(attributes, 'a container node gets no certificate, because that would outlast its revocation');
 }

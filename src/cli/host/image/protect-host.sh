@@ -1,7 +1,14 @@
 #!/bin/sh
 # Keeps a kubelet in this mount namespace from changing the machine's kernel settings. It needs a tmpfs on /run.
 set -eu
-mount -o remount,bind,ro /sys
+
+# The kernel mounts proc and sysfs for a pod with hostUsers: false only if a mount of each has nothing hidden.
+mkdir -m 700 /run/uncovered
+mount --mkdir -t proc proc /run/uncovered/proc
+mount --mkdir -t sysfs sysfs /run/uncovered/sys 2>/dev/null || true
+
+# In a user namespace it can fail, and the machine's files are not writable anyway.
+mount -o remount,bind,ro /sys 2>/dev/null || ! grep -q ' 4294967295$' /proc/self/uid_map
 
 # Sysctls outside net are global. The kubelet wants these values, so it gets files that hold them.
 mount --bind /proc/sys /proc/sys

@@ -128,7 +128,7 @@ export const guards: Guard[] = [
     file: 'src/management/nodes/addons.ts',
     find: "'namespaces', 'nodes',",
     replace: "'namespaces', 'secrets', 'nodes',",
-    test: `${VOLUMES} > the add-ons' role grants no Secret, ConfigMap, pod or other write`,
+    test: `${VOLUMES} > the add-ons' role grants no Secret, ConfigMap or other write`,
   },
   {
     guard: 'only the simulated StorageClass is replaced',

@@ -189,16 +189,17 @@ test('a node requests no certificate', async () => {
   );
 });
 
-test("the add-ons' role grants no Secret, ConfigMap, pod or other write", async () => {
+test("the add-ons' role grants no Secret, ConfigMap or other write", async () => {
   const { rules } = await asAdmin('GET', '/apis/rbac.authorization.k8s.io/v1/clusterroles/gunwale:container-nodes');
   const granted = (verb: string): string[] =>
     rules.flatMap(({ verbs, resources }: Record<string, string[]>) => (verbs!.includes(verb) ? resources : [])).sort();
   expect(granted('list').join()).toBe(
-    'endpointslices,namespaces,nodes,persistentvolumeclaims,persistentvolumes,servicecidrs,services,storageclasses',
+    'endpointslices,namespaces,networkpolicies,nodes,persistentvolumeclaims,persistentvolumes,pods,servicecidrs,services,storageclasses',
   );
-  expect(['create', 'update', 'delete', '*'].map(granted)).toEqual([
+  expect(['create', 'update', 'patch', 'delete', '*'].map(granted)).toEqual([
     ['persistentvolumes'],
     [],
+    ['services/status'],
     ['persistentvolumes'],
     [],
   ]);

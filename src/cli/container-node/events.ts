@@ -1,0 +1,42 @@
+/** The Warning events of a node's own controllers. */
+import type { KubeObject } from '../../machinery/api/object.ts';
+import type { Client } from '../shared/client.ts';
+import { withoutFraction } from '../shared/output.ts';
+
+const MAX_NAME_PREFIX = 200;
+
+export class Warnings {
+  readonly #client: () => Client;
+  readonly #source: { component: string; host: string };
+  /** The last message for each object, by uid. */
+  #recorded = new Map<string, string>();
+
+  constructor(client: () => Client, component: string, node: string) {
+    this.#client = client;
+    this.#source = { component, host: node };
+  }
+
+  /** `kind` is of the core group. The object's last message is not repeated. */
+  async record(kind: string, { metadata }: KubeObject, reason: string, message: string): Promise<void> {
+    const { uid, name, namespace } = metadata;
+    if (this.#recorded.get(uid!) === message) return;
+    const now = withoutFraction(new Date().toISOString());
+    await this.#client().json('POST', `/api/v1/namespaces/${namespace}/events`, {
+      metadata: { generateName: `${name!.slice(0, MAX_NAME_PREFIX)}-` },
+      involvedObject: { apiVersion: 'v1', kind, namespace, name, uid },
+      type: 'Warning',
+      reason,
+      message,
+      source: this.#source,
+      firstTimestamp: now,
+      lastTimestamp: now,
+      count: 1,
+    });
+    this.#recorded.set(uid!, message);
+  }
+
+  keepOnly(objects: readonly KubeObject[]): void {
+    const kept = new Set(objects.map(({ metadata }) => metadata.uid));
+    this.#recorded = new Map([...this.#recorded].filter(([uid]) => kept.has(uid)));
+  }
+}
