@@ -1,4 +1,5 @@
 /** The proxy of the host's environment, for builds and for the nodes' pulls. */
+import { isLinux } from '../../local/platform/system.mjs';
 import type { Endpoint } from '../container-node/protocol.ts';
 import { isLoopback } from '../shared/client.ts';
 import type { EngineInfo } from './engine-info.ts';
@@ -36,11 +37,11 @@ export function loopbackProxies(): { variable: string; url: URL }[] {
 /** How a build reaches a proxy on loopback: by the name that a VM has for this machine, or on this machine's network. */
 export function buildProxy(
   { isPodman, isDesktop }: EngineInfo,
-  platform: string = process.platform,
+  isOnLinux: boolean = isLinux,
 ): { flags: string[]; env: NodeJS.ProcessEnv } {
   const proxies = loopbackProxies();
   if (proxies.length === 0) return { flags: [], env: {} };
-  if (platform === 'linux' && !isDesktop) return { flags: ['--network=host'], env: {} };
+  if (isOnLinux && !isDesktop) return { flags: ['--network=host'], env: {} };
   for (const { url } of proxies) url.hostname = isPodman ? 'host.containers.internal' : 'host.docker.internal';
   return { flags: [], env: Object.fromEntries(proxies.map(({ variable, url }) => [variable, url.href])) };
 }

@@ -1,5 +1,8 @@
 /** The objects that a cluster needs for container nodes, which run their add-ons, such as kube-proxy and DNS, themselves. */
 import { DEFAULT_STORAGE_CLASS, defaultStorageClassOf } from '../../apiserver/admission/default-classes.ts';
+import { keyOfEntry, putObject, updatedTo } from '../../apiserver/bootstrap/records.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
 import { clusterDnsAddress } from '../../apiserver/config/fields/network.ts';
 import type { Config } from '../../apiserver/config/index.ts';
 import { SIMULATED_PROVISIONER } from '../../apiserver/resources/workload-triggers/volumes.ts';
@@ -23,14 +26,21 @@ const RULES: JsonObject[] = [
   { apiGroups: ['storage.k8s.io'], resources: ['storageclasses'], verbs: READ },
 ];
 
-/** It writes only what differs, because a webhook that runs on these nodes cannot admit a write before they start. */
-async function ensureRbac(tenant: Tenant, resource: string, fields: JsonObject): Promise<void> {
-  const collection = `/apis/${RBAC_GROUP}/v1/${resource}`;
-  const path = `${collection}/${CONTAINER_NODE_GROUP}`;
-  const current = await readObject(tenant, path);
-  if (current === undefined) await create(tenant, collection, { metadata: { name: CONTAINER_NODE_GROUP }, ...fields });
-  else if (Object.entries(fields).some(([name, value]) => !deepEqual(current[name], value)))
-    await callTenant(tenant, 'PATCH', path, fields);
+/**
+ * An update goes straight to storage, as for the bootstrap roles. After an upgrade, a webhook that runs on these nodes
+ * could otherwise keep them from ever starting.
+ */
+async function ensureRbac(tenant: Tenant, resource: string, fields: JsonObject, now: Date): Promise<void> {
+  const object = { metadata: { name: CONTAINER_NODE_GROUP }, ...fields };
+  const entry = { groupVersion: `${RBAC_GROUP}/v1`, resource, object, manager: 'gunwale' };
+  const [key, keyspace] = [keyOfEntry(entry), tenant.keyspace()];
+  const [record] = (await keyspace.get([key], { type: 'linearizable' })).records;
+  if (record === undefined) return void (await create(tenant, `/apis/${entry.groupVersion}/${resource}`, object));
+  const current = decodeStored(record);
+  if (Object.entries(fields).every(([name, value]) => deepEqual(current[name], value))) return;
+  const put = putObject(entry, updatedTo(entry, current, { ...current, ...fields }, now), current);
+  // It fails if another node of the cluster was first.
+  await keyspace.propose({ conditions: [atRevision(key, record.modRevision)], operations: [put] });
 }
 
 /** Several nodes of a cluster start at once. */
@@ -73,13 +83,13 @@ export async function registerNode(tenant: Tenant, name: string): Promise<void> 
   await create(tenant, '/api/v1/nodes', { metadata: { name, labels: { [CONTAINER_NODE_LABEL]: 'true' } } });
 }
 
-export async function installAddons(tenant: Tenant, config: Config): Promise<void> {
+export async function installAddons(tenant: Tenant, config: Config, now: Date): Promise<void> {
   await Promise.all([
-    ensureRbac(tenant, 'clusterroles', { rules: RULES }),
+    ensureRbac(tenant, 'clusterroles', { rules: RULES }, now),
     ensureRbac(tenant, 'clusterrolebindings', {
       roleRef: { apiGroup: RBAC_GROUP, kind: 'ClusterRole', name: CONTAINER_NODE_GROUP },
       subjects: [{ apiGroup: RBAC_GROUP, kind: 'Group', name: CONTAINER_NODE_GROUP }],
-    }),
+    }, now),
     ensureDefaultClass(tenant),
     ensureDnsService(tenant, config),
   ]);

@@ -128,7 +128,7 @@ export const serveHostToken: PathHandler = async (ctx, policy, deps) => {
   const parent = policy.issued?.host && { id: policy.issued.id, expiresAt: policy.issued.expiresAt };
   const [{ id, token }] = await Promise.all([
     issueFor({ tenant, deployment, user: ctx.user }, { user: JOIN_USER, groups: [], join, parent }, TOKEN_SECONDS),
-    installAddons(tenant, config),
+    installAddons(tenant, config, deployment.now()),
     existing ?? registerNode(tenant, node),
   ]);
   // A revocation, a transfer or the node's removal may have finished before the token was stored, and so has missed it.

@@ -13,6 +13,8 @@ test('only the platform folder tells operating systems apart', () => {
   const pattern = /process\.platform|[`']\/(proc|tmp|bin)\b|symlinkSync|kill\(-/;
   const files = globSync('src/{local,cli,testing,action,egress}/**/*.{ts,mjs}', { cwd: projectFile() });
   const folders = files
+    // That program runs only in a Linux container.
+    .filter((file) => join(file, '..') !== join('src/cli/container-node'))
     .filter((file) => pattern.test(readFileSync(projectFile(file), 'utf8')))
     .map((file) => join(file, '..'));
   expect(new Set(folders)).toEqual(new Set([join('src/local/platform')]));

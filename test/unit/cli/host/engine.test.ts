@@ -122,7 +122,7 @@ describe('the node image', () => {
     const calls = engines({ docker: `case $1 in image) exit 1 ;; build) /bin/cat >${context} ;; esac` });
     await ensure(undefined, () => 'certificates');
     expect(calls('build')).toEqual([expect.stringMatching(/ -$/)]);
-    const files = new Map(parseTar(readFileSync(context)).map(({ name, text }) => [name, text]));
+    const files = new Map(parseTar(new Uint8Array(readFileSync(context))).map(({ name, text }) => [name, text]));
     const copied = files.get('Dockerfile')!.matchAll(/^COPY (?!--)(.+) \S+$/gm);
     expect([...files.keys()].sort()).toEqual(
       ['Dockerfile', ...[...copied].flatMap(([, names]) => names!.split(' '))].sort(),
@@ -136,10 +136,10 @@ describe('the node image', () => {
     const message = await ensure().catch(String);
     expect(message).toContain('HTTPS_PROXY is on loopback (127.0.0.1:3128)');
     expect(message + calls('build')).not.toContain('secret');
-    expect(buildProxy({ isPodman: false }, 'linux')).toEqual({ flags: ['--network=host'], env: {} });
-    expect(buildProxy({ isPodman: false, isDesktop: true }, 'linux').env).toEqual({
+    expect(buildProxy({ isPodman: false }, true)).toEqual({ flags: ['--network=host'], env: {} });
+    expect(buildProxy({ isPodman: false, isDesktop: true }, true).env).toEqual({
       HTTPS_PROXY: 'http://me:secret@host.docker.internal:3128/',
     });
-    expect(buildProxy({ isPodman: true }, 'darwin').env.HTTPS_PROXY).toContain('@host.containers.internal:3128');
+    expect(buildProxy({ isPodman: true }, false).env.HTTPS_PROXY).toContain('@host.containers.internal:3128');
   });
 });

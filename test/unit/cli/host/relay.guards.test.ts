@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server } from 'node:net';
-import { PassThrough } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { Relay } from '../../../../src/cli/container-node/relay.ts';
@@ -25,7 +25,7 @@ function start(options: Partial<RelayOptions>) {
   const [input, output] = [new PassThrough(), new PassThrough()];
   serveRelay(output, input, { server: { host: LOOPBACK, port: 1 }, ...options });
   const node = new Relay<object>(input, output, (stream, head) => {
-    void stream.sendBody(ReadableStream.from([Buffer.from(JSON.stringify(head))]));
+    void stream.sendBody(Readable.from([Buffer.from(JSON.stringify(head))]));
   });
   onTestFinished(() => void output.end());
   const listen = (fields: object) =>

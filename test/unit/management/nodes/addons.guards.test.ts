@@ -90,3 +90,23 @@ test('a Node is not Ready while its host does not run it', async () => {
   expect(await statusAfter([{ uid, nodes: 1, version: '1.36', state: 'Ready', message: '' }])).toBe('True');
   expect(await statusAfter([])).toBe('Unknown');
 });
+
+test("the role of an earlier release is updated although a webhook on the cluster's nodes is down", async () => {
+  const role = '/apis/rbac.authorization.k8s.io/v1/clusterroles/gunwale:container-nodes';
+  const listPods = async () => (await call('GET', '/api/v1/pods', undefined, node)).status;
+  await call('PATCH', role, { rules: [] });
+  await call('POST', '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations', {
+    metadata: { name: 'down' },
+    webhooks: [
+      {
+        name: 'down.example.com',
+        clientConfig: { service: { namespace: 'default', name: 'absent' } },
+        rules: [{ apiGroups: ['*'], apiVersions: ['*'], operations: ['UPDATE'], resources: ['clusterroles'] }],
+        admissionReviewVersions: ['v1'],
+        sideEffects: 'None',
+      },
+    ],
+  });
+  expect([(await call('PATCH', role, { metadata: { labels: { a: 'b' } } })).status, await listPods()]).toEqual([500, 403]);
+  expect([(await new MockHost(m).requestToken('team')).status, await listPods()]).toEqual([201, 200]);
+});

@@ -190,6 +190,8 @@ test('a node requests no certificate', async () => {
 });
 
 test("the add-ons' role grants no Secret, ConfigMap or other write", async () => {
+  // It restores the role.
+  await new MockHost(m).requestToken(cluster);
   const { rules } = await asAdmin('GET', '/apis/rbac.authorization.k8s.io/v1/clusterroles/gunwale:container-nodes');
   const granted = (verb: string): string[] =>
     rules.flatMap(({ verbs, resources }: Record<string, string[]>) => (verbs!.includes(verb) ? resources : [])).sort();
