@@ -1,14 +1,14 @@
 /** The objects that a cluster needs for container nodes, which run their add-ons, such as kube-proxy and DNS, themselves. */
 import { DEFAULT_STORAGE_CLASS, defaultStorageClassOf } from '../../apiserver/admission/default-classes.ts';
 import { keyOfEntry, putObject, updatedTo } from '../../apiserver/bootstrap/records.ts';
-import { decodeStored } from '../../machinery/codec/stored.ts';
-import { atRevision } from '../../protocol/storage/at-revision.ts';
 import { clusterDnsAddress } from '../../apiserver/config/fields/network.ts';
 import type { Config } from '../../apiserver/config/index.ts';
 import { SIMULATED_PROVISIONER } from '../../apiserver/resources/workload-triggers/volumes.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
 import { CONTAINER_NODE_GROUP, CONTAINER_NODE_LABEL, LOCAL_PROVISIONER } from '../../machinery/meta/container-nodes.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
 import { callTenant, ignoreCodes, readObject } from '../tenant-api.ts';
 
 const RBAC_GROUP = 'rbac.authorization.k8s.io';
@@ -86,10 +86,15 @@ export async function registerNode(tenant: Tenant, name: string): Promise<void> 
 export async function installAddons(tenant: Tenant, config: Config, now: Date): Promise<void> {
   await Promise.all([
     ensureRbac(tenant, 'clusterroles', { rules: RULES }, now),
-    ensureRbac(tenant, 'clusterrolebindings', {
-      roleRef: { apiGroup: RBAC_GROUP, kind: 'ClusterRole', name: CONTAINER_NODE_GROUP },
-      subjects: [{ apiGroup: RBAC_GROUP, kind: 'Group', name: CONTAINER_NODE_GROUP }],
-    }, now),
+    ensureRbac(
+      tenant,
+      'clusterrolebindings',
+      {
+        roleRef: { apiGroup: RBAC_GROUP, kind: 'ClusterRole', name: CONTAINER_NODE_GROUP },
+        subjects: [{ apiGroup: RBAC_GROUP, kind: 'Group', name: CONTAINER_NODE_GROUP }],
+      },
+      now,
+    ),
     ensureDefaultClass(tenant),
     ensureDnsService(tenant, config),
   ]);

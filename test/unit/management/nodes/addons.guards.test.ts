@@ -107,6 +107,8 @@ test("the role of an earlier release is updated although a webhook on the cluste
       },
     ],
   });
-  expect([(await call('PATCH', role, { metadata: { labels: { a: 'b' } } })).status, await listPods()]).toEqual([500, 403]);
+  expect([(await call('PATCH', role, { metadata: { labels: { a: 'b' } } })).status, await listPods()]).toEqual([
+    500, 403,
+  ]);
   expect([(await new MockHost(m).requestToken('team')).status, await listPods()]).toEqual([201, 200]);
 });
