@@ -184,6 +184,24 @@ test("the workflow's checks pass on the tests' image", async () => {
   expect(await new Workplace().run(`gunwale run --nodes 2 ${flags} -- bash ${script}`)).toContain('The nodes work.');
 });
 
+test('a node runs pods without overlays or /dev/kmsg, and on a network with small packets', async () => {
+  const files = {
+    mount: '#!/bin/sh\n[ "$2" != overlay ] && exec /usr/bin/mount "$@"\n',
+    start: '#!/bin/sh\nip link set eth0 mtu 1300; rm /dev/kmsg; exec bash /usr/local/lib/gunwale/entrypoint.sh\n',
+    Dockerfile: `FROM ${imageWith(RELEASE)}
+      COPY --chmod=755 mount start /usr/local/bin/
+      ENTRYPOINT ["catatonit", "--", "start"]\n`,
+  };
+  await podman('build', '--tag=localhost/unusual', temporaryFolder(files));
+  const place = new Workplace();
+  const server = await place.serve(`${BARE} --nodes 1 --node-image=localhost/unusual`);
+  expect(await server.printed('')).toContain('has no overlays');
+  await place.run(LOAD + apply(podOf('web', webServer('page'))) + untilReady('web'));
+  const inNode = async (...command: string[]) => podman('exec', await nodeContainer(), ...command);
+  expect(await inNode('findmnt', '--types=overlay', '--output=TARGET')).not.toContain('rootfs');
+  expect(await inNode('iptables', '-t', 'mangle', '-S', 'FORWARD')).toContain('--clamp-mss-to-pmtu');
+});
+
 test('writing a NetworkPolicy warns where nothing enforces it', async () => {
   const Dockerfile = `FROM ${imageWith(RELEASE)}\nRUN ln -sf /bin/false /usr/sbin/nft\n`;
   await podman('build', '--tag=localhost/no-queues', temporaryFolder({ Dockerfile }));

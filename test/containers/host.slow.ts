@@ -56,8 +56,8 @@ test('a pull request becomes a clone with a private URL, and closing it removes 
   const inPreview = (command: string) =>
     operator(`gunwale cluster kubeconfig ${NAME} >preview; kubectl --kubeconfig preview ${command}`);
   expect(await inPreview('get configmap seed -o name')).toBe('configmap/seed\n');
-  // 2 GiB less the eviction threshold.
-  expect(await inPreview("get node gunwale-1 -o 'jsonpath={.status.allocatable.memory}'")).toBe('1948Mi');
+  // 2 GiB less the node's own share and the eviction threshold.
+  expect(await inPreview("get node gunwale-1 -o 'jsonpath={.status.allocatable.memory}'")).toBe('1356Mi');
 
   await onEvent('closed');
   await expect.poll(async () => [...(await containers()), ...(await volumes())]).toEqual([]);

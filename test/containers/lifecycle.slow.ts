@@ -158,7 +158,7 @@ test('the first use builds the image, and a download that fails or differs gives
 
   for (const [overrides, cause] of [
     [{ KUBERNETES_URL: 'http://127.0.0.1:1' }, 'Failed to connect'],
-    [{ KUBERNETES_SHA512_AMD64: '0'.repeat(128) }, 'checksum did NOT match'],
+    [{ KUBERNETES_SHA512_AMD64: '0'.repeat(128) }, 'checksum of kubernetes-node-linux-amd64.tar.gz did NOT match'],
   ] as const) {
     const { code, stderr } = await start(overrides);
     expect([code, stderr.match(/^gunwale: .*/gm)]).toEqual([

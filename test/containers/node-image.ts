@@ -22,6 +22,7 @@ import {
   RUNTIME,
 } from '../node/runtime.ts';
 import { RELEASE } from '../reference/release.ts';
+import { CHECKOUT } from '../runner/execute.ts';
 import { hasImage, MMDEBSTRAP, podman, withPodman } from './podman.ts';
 
 /** Debian with Node.js, under the name that the manual's example builds on. */
@@ -135,4 +136,21 @@ export async function buildNodeImage(kubelet: KubeletVersion): Promise<void> {
   using served = await serveSources(kubelet);
   const flags = [`--kubernetes-version=${RELEASE}`, `--tag=${imageWith(kubelet)}`, '--node-engine=podman'];
   await run([...GUNWALE, 'image', 'build', ...flags], { env: { ...withPodman(), TEST_BUILD_ARGS: served.args() } });
+}
+
+const RELEASED = 'f1ed1190';
+/** As a user of release 0.4.0 has built it for `--node-image`. */
+export const RELEASED_IMAGE = `localhost/gunwale-node:${RELEASED}`;
+
+/** Needs the network, the git history, and the sources of `buildNodeImage('1.34')`. */
+export async function buildReleasedImage(): Promise<void> {
+  if (await hasImage(RELEASED_IMAGE)) return;
+  using served = await serveSources('1.34');
+  const folder = mkdtempSync(join(tmpdir(), 'gunwale-released-'));
+  try {
+    await run(['sh', '-c', `git archive ${RELEASED}:src/cli/host/image | tar -xC "$0"`, folder], { cwd: CHECKOUT });
+    await podman('build', `--tag=${RELEASED_IMAGE}`, ...served.args().split(' '), folder);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 }

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
 import { SAME_SIGNAL_MS } from '../../src/local/process/signals.ts';
-import { BUSYBOX_ARCHIVE } from './node-image.ts';
+import { BUSYBOX_ARCHIVE, RELEASED_IMAGE } from './node-image.ts';
 import { podman } from './podman.ts';
-import { apply, cleanEngine, containers, hostPath, podOf, untilReady, volumes, Workplace } from './support.ts';
+import { apply, cleanEngine, containers, hostPath, podOf, policyOf, untilReady, volumes, Workplace } from './support.ts';
 
 const START = 'gunwale start --port=0 --replicas=1';
 const LOAD = `gunwale image load ${BUSYBOX_ARCHIVE}\n`;
@@ -134,4 +134,23 @@ test('a start names the volumes of a folder that has moved, and those that are m
 
   await place.serve(`${START} --data moved --node-volumes=empty`);
   expect(await place.run('kubectl get nodes --no-headers')).toMatch(/^gunwale-1 +Ready/);
+});
+
+test("the last release's image still runs, and its volume passes to the new image and back", async () => {
+  const place = new Workplace();
+  const first = await place.serve(`${START} --nodes 1 --node-image ${RELEASED_IMAGE}`);
+  const [inVar] = hostPath('/var/data');
+  await place.run(LOAD + apply(database(inVar), podOf('lost', 'sleep 1d', MNT, AT_DATA)) + untilReady('--all'));
+  await expect.poll(() => place.run('kubectl events --for pod/lost')).toContain('HostPathNotKept');
+  expect(await place.run(`exec 2>&1; ${apply(policyOf('deny', 'web', {}))}`)).toContain('host or image is too old');
+  await first.stop();
+
+  for (const [image, log] of [
+    ['', 'saved\n'],
+    [RELEASED_IMAGE, 'saved\nsaved\n'],
+  ]) {
+    const server = await place.serve(`${START} --nodes 1 --node-image=${image}`);
+    await expect.poll(() => place.run('kubectl exec db -- cat /tmp/trapped /data/log').catch(String)).toBe(log);
+    await server.stop();
+  }
 });

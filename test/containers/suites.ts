@@ -34,11 +34,10 @@ export const containersFull = (): Suite[] => [
     'Container nodes follow the operations on their clusters, and failed starts say why',
     'lifecycle.slow.ts',
   ),
-  oneFile(
-    'containers-stops',
-    'Pods get their grace periods, and no stop or start loses data in silence',
-    'stops.slow.ts',
-  ),
+  {
+    ...oneFile('containers-stops', 'Pods get their grace periods, and no stop or start loses data in silence', 'stops.slow.ts'),
+    prepare: [node('test/containers/prepare.ts', 'released')],
+  },
   {
     ...oneFile(
       'containers-features',
