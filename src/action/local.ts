@@ -10,7 +10,8 @@ import { type Cluster, GUNWALE } from './command.ts';
 import { annotate, saveState } from './runner.ts';
 
 const POLL_MS = 50;
-const STOP_MS = 20_000;
+/** The pods of container nodes get up to 60 s. */
+const STOP_MS = 80_000;
 
 const readyFile = (folder: string): string => join(folder, 'cluster.json');
 const logFile = (folder: string): string => join(folder, 'server.log');

@@ -61,7 +61,7 @@ export interface LocalCluster {
   nodesWanted: Promise<void>;
   /** Lets requests finish and ends watches. Waits no longer once `force` is aborted. */
   drain(force: AbortSignal): Promise<void>;
-  /** Ends the front and every process. `force` ends the pods of its nodes at once. */
+  /** Ends the front and every process. `force` ends the pods of its nodes at once, unless its reason is SIGKILL. */
   stop(force?: AbortSignal): Promise<void>;
 }
 

@@ -82,7 +82,7 @@ test('a change of feature gates reaches the kubelet of a running cluster', async
     place.run('kubectl --kubeconfig team get --raw /api/v1/nodes/gunwale-1/proxy/configz').catch(String);
   expect(await configuration()).not.toContain('ContainerStopSignals');
   await place.run('gunwale cluster update team --feature-gates=ContainerStopSignals=true');
-  await expect.poll(configuration).toContain('"ContainerStopSignals":true');
+  expect(await configuration()).toContain('"ContainerStopSignals":true');
 });
 
 test("a node has the host's folders, registries, CA and proxy, also after a start without the flags", async () => {
@@ -114,6 +114,8 @@ test("a node has the host's folders, registries, CA and proxy, also after a star
     "--node-mount='my, code:/src' --node-mount=ca.pem:/srv/ca.pem:ro --node-ca=ca.pem",
     `--node-registry=http://localhost:${local} --node-registry=docker.io=http://127.0.0.1:${mirror}/v2/cache`,
   ];
+  // A mount point of an earlier start does not stand in the way.
+  await (await place.serve(`${START} --nodes 1 --node-mount=ca.pem:/src`)).stop();
   await (await place.serve(`${START} --nodes 1 ${flags.join(' ')}`)).stop();
   const server = await place.serve(BARE);
   expect(await server.printed('')).toMatch(/^The nodes keep --node-image=.* --node-mount=.*my, code:\/src/m);
@@ -210,6 +212,7 @@ test('writing a NetworkPolicy warns where nothing enforces it', async () => {
   expect(await place.run(`exec 2>&1; ${apply(policyOf('deny', 'web', {}))}`)).toContain(
     "Warning: this NetworkPolicy is not enforced, because the kernel of the nodes' engine lacks",
   );
+  await expect.poll(() => place.run('kubectl events --for networkpolicy/deny')).toContain('NotEnforced');
 });
 
 test('a cluster with policies has DNS pods, and its load balancers do not connect as root', async () => {

@@ -1,12 +1,24 @@
 /** What a stop and the next start do to running pods and their data. */
-import { cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
 import { SAME_SIGNAL_MS } from '../../src/local/process/signals.ts';
+import { shellWord } from '../../src/util/shell.ts';
+import { GUNWALE } from '../node/join.ts';
 import { BUSYBOX_ARCHIVE, RELEASED_IMAGE } from './node-image.ts';
 import { podman } from './podman.ts';
-import { apply, cleanEngine, containers, hostPath, podOf, policyOf, untilReady, volumes, Workplace } from './support.ts';
+import {
+  apply,
+  cleanEngine,
+  containers,
+  hostPath,
+  podOf,
+  policyOf,
+  untilReady,
+  volumes,
+  Workplace,
+} from './support.ts';
 
 const START = 'gunwale start --port=0 --replicas=1';
 const LOAD = `gunwale image load ${BUSYBOX_ARCHIVE}\n`;
@@ -102,6 +114,31 @@ test('a stop says what it waits for, and a second Ctrl-C ends it', async () => {
   expect(await server.stop()).toMatchObject({ code: 0 });
   expect(await containers()).toEqual([]);
   expect(readFileSync(join(place.folder, 'shared/log'), 'utf8')).toBe('signalled\n');
+});
+
+test('a start after a killed host says what it waits for, and Ctrl-C leaves the pods their time', async () => {
+  const place = new Workplace();
+  const server = await place.serve(`${START} --nodes 1`);
+  await place.run(LOAD + apply(podOf('deaf', 'exec sleep 1d', { terminationGracePeriodSeconds: 60 })) + untilReady('deaf'));
+  process.kill(-server.child.pid!, 'SIGKILL');
+  await server.ended;
+  const next = place.start(`exec ${START}`);
+  await next.printed('for the nodes of the last start to end');
+  expect(await next.stop()).toMatchObject({ code: 0 });
+  expect(await containers()).toEqual(['gunwale-default-1']);
+});
+
+test('pods save when only the launcher is killed', async () => {
+  const place = new Workplace();
+  mkdirSync(join(place.folder, 'shared'));
+  const launcher = `import { fork } from 'node:child_process';
+    fork(${JSON.stringify(GUNWALE[1])}, '${START} --nodes 1 --node-mount shared:/mnt/data'.split(' ').slice(1));`;
+  writeFileSync(join(place.folder, 'launcher.mjs'), launcher);
+  const server = await place.serve(`${shellWord(GUNWALE[0])} launcher.mjs`);
+  await place.run(LOAD + apply(database()) + untilReady('db'));
+  server.child.kill('SIGKILL');
+  await server.ended;
+  expect(readFileSync(join(place.folder, 'shared/log'), 'utf8')).toBe('saved\n');
 });
 
 test('a start names the volumes of a folder that has moved, and those that are missing', async () => {

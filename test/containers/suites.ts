@@ -35,7 +35,11 @@ export const containersFull = (): Suite[] => [
     'lifecycle.slow.ts',
   ),
   {
-    ...oneFile('containers-stops', 'Pods get their grace periods, and no stop or start loses data in silence', 'stops.slow.ts'),
+    ...oneFile(
+      'containers-stops',
+      'Pods get their grace periods, and no stop or start loses data in silence',
+      'stops.slow.ts',
+    ),
     prepare: [node('test/containers/prepare.ts', 'released')],
   },
   {

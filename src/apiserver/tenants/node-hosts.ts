@@ -42,6 +42,8 @@ export interface NodeReport {
   uid: string;
   nodes: number;
   version: string;
+  /** A host of 0.4.0 sends none. */
+  settingsDigest?: string | undefined;
   state: NodeState;
   message: string;
 }

@@ -3,10 +3,10 @@ import { isIPv4 } from 'node:net';
 import { UsageError } from '../../local/usage.ts';
 import { at, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { CONTAINER_NODE_LABEL, containerNodeName, type Enforcement } from '../../machinery/meta/container-nodes.ts';
+import { CONTAINER_NODE_LABEL, containerNodeName, type Enforcement, whyUnenforced } from '../../machinery/meta/container-nodes.ts';
 import type { Stream } from '../../protocol/wire/multiplexer.ts';
 import type { Client } from '../shared/client.ts';
-import { until } from './daemons.ts';
+import { until, warn } from './daemons.ts';
 import { Warnings } from './events.ts';
 import { Follower, serialized } from './follow.ts';
 import { warnOfLostPaths } from './host-paths.ts';
@@ -16,6 +16,9 @@ import type { NodeConfiguration, NodeRequest } from './protocol.ts';
 import { Provisioner } from './provisioner.ts';
 import type { Relay } from './relay.ts';
 import { peerRoutes, Routes } from './routes.ts';
+
+const COMPONENT = 'gunwale.dev/node';
+const POLICIES = '/apis/networking.k8s.io/v1/networkpolicies';
 
 type Keep = (work: Promise<unknown>) => void;
 
@@ -53,10 +56,15 @@ export class NodeControllers {
     const { name, featureGates } = this.#configuration;
     this.#followNodes();
     this.#followVolumes();
-    if (featureGates === undefined) return;
-    if (name === containerNodeName(1)) this.#followServices();
+    const isFirst = name === containerNodeName(1);
+    if (featureGates === undefined) {
+      if (isFirst) warn('the server is of release 0.4.0, so the cluster has neither load balancers nor NetworkPolicies.');
+      return;
+    }
+    if (isFirst) this.#followServices();
     serialized('Labelling the Node', () => publishEnforcement(this.#client(), name, enforcement))();
     if (enforcement === 'enforced') await this.#followPolicies();
+    else if (isFirst) this.#reportPolicies(enforcement);
   }
 
   /** A connection to a LoadBalancer Service. */
@@ -87,7 +95,7 @@ export class NodeControllers {
     const provision = serialized('Provisioning', async () => {
       if (claims.objects && volumes.objects) await provisioner.sync(claims.objects, volumes.objects);
     });
-    const warnings = new Warnings(this.#client, 'gunwale.dev/node', name);
+    const warnings = new Warnings(this.#client, COMPONENT, name);
     const check = serialized('Checking host paths', () => warnOfLostPaths(warnings, this.pods, volumes.objects ?? []));
     this.#keep(claims.run(this.#client, '/api/v1/persistentvolumeclaims', provision));
     this.#keep(volumes.run(this.#client, '/api/v1/persistentvolumes', provision));
@@ -100,6 +108,21 @@ export class NodeControllers {
     this.#keep(services.run(this.#client, '/api/v1/services', sync, { fieldSelector: 'spec.type=LoadBalancer' }));
   }
 
+  /** A policy that was written before the node started has got no warning. */
+  #reportPolicies(enforcement: Enforcement): void {
+    const [policies, warnings] = [new Follower(), new Warnings(this.#client, COMPONENT, this.#configuration.name)];
+    const because = `not enforced, because ${whyUnenforced(enforcement)}`;
+    let hasWarned = false;
+    const report = serialized('Reporting on NetworkPolicies', async () => {
+      const objects = policies.objects!;
+      if (objects.length > 0 && !hasWarned) warn(`the cluster's NetworkPolicies are ${because}.`);
+      hasWarned ||= objects.length > 0;
+      warnings.keepOnly(objects);
+      for (const policy of objects) await warnings.record('NetworkPolicy', policy, 'NotEnforced', `It is ${because}`);
+    });
+    this.#keep(policies.run(this.#client, POLICIES, report));
+  }
+
   async #followPolicies(): Promise<void> {
     const enforcer = new PolicyEnforcer(this.#configuration.name, this.#client, this.#keep);
     let isEnforced = false;
@@ -107,7 +130,7 @@ export class NodeControllers {
       await enforcer.sync(this.#policies.objects!);
       isEnforced = true;
     });
-    this.#keep(this.#policies.run(this.#client, '/apis/networking.k8s.io/v1/networkpolicies', sync));
+    this.#keep(this.#policies.run(this.#client, POLICIES, sync));
     await until(() => (isEnforced ? undefined : 'the NetworkPolicies are not enforced yet'));
   }
 }

@@ -1,9 +1,11 @@
 /** The Warning events of a node's own controllers. */
 import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Client } from '../shared/client.ts';
+import { type Client, ignoreStatus } from '../shared/client.ts';
 import { withoutFraction } from '../shared/output.ts';
 
 const MAX_NAME_PREFIX = 200;
+/** The items of a list lack their type. */
+const API_VERSIONS = { NetworkPolicy: 'networking.k8s.io/v1', PersistentVolumeClaim: 'v1', Pod: 'v1', Service: 'v1' };
 
 export class Warnings {
   readonly #client: () => Client;
@@ -16,14 +18,14 @@ export class Warnings {
     this.#source = { component, host: node };
   }
 
-  /** `kind` is of the core group. The object's last message is not repeated. */
-  async record(kind: string, { metadata }: KubeObject, reason: string, message: string): Promise<void> {
+  /** The object's last message is not repeated. A namespace that is being deleted takes none. */
+  async record(kind: keyof typeof API_VERSIONS, { metadata }: KubeObject, reason: string, message: string): Promise<void> {
     const { uid, name, namespace } = metadata;
     if (this.#recorded.get(uid!) === message) return;
     const now = withoutFraction(new Date().toISOString());
     await this.#client().json('POST', `/api/v1/namespaces/${namespace}/events`, {
       metadata: { generateName: `${name!.slice(0, MAX_NAME_PREFIX)}-` },
-      involvedObject: { apiVersion: 'v1', kind, namespace, name, uid },
+      involvedObject: { apiVersion: API_VERSIONS[kind], kind, namespace, name, uid },
       type: 'Warning',
       reason,
       message,
@@ -31,7 +33,7 @@ export class Warnings {
       firstTimestamp: now,
       lastTimestamp: now,
       count: 1,
-    });
+    }).catch(ignoreStatus(403, 404));
     this.#recorded.set(uid!, message);
   }
 

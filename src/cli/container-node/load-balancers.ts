@@ -20,6 +20,7 @@ interface Balancer {
   service: KubeObject;
   request: ListenRequest;
   stream: Stream;
+  isRefused?: boolean;
 }
 
 const keyOf = ({ metadata }: KubeObject): string => `${metadata.namespace}/${metadata.name}`;
@@ -93,6 +94,7 @@ export class LoadBalancers {
   /** One Service that fails does not hold up the others. */
   async sync(services: readonly KubeObject[]): Promise<void> {
     const served = new Map(services.filter(isServedByNodes).map((service) => [keyOf(service), service]));
+    const before = this.#balancers.size;
     for (const [key, { request, stream }] of this.#balancers) {
       const service = served.get(key);
       if (service !== undefined && !stream.signal.aborted && deepEqual({ ...request }, { ...requestOf(service) }))
@@ -100,15 +102,21 @@ export class LoadBalancers {
       stream.reset('the Service has changed');
       this.#balancers.delete(key);
     }
+    // The host may have room for them now.
+    if (this.#balancers.size < before)
+      for (const { stream, isRefused } of this.#balancers.values()) if (isRefused) stream.reset('it asks again');
     this.#warnings.keepOnly([...served.values()]);
     await settleAll([...served.values()].map((service) => this.#serve(service)));
   }
 
   async #serve(service: KubeObject): Promise<void> {
     const request = requestOf(service);
-    const stream = this.#balancers.get(request.service)?.stream ?? this.#relay.open({ type: 'listen', ...request });
-    this.#balancers.set(request.service, { service, request, stream });
+    const open = this.#balancers.get(request.service)?.stream;
+    const stream = open && !open.signal.aborted ? open : this.#relay.open({ type: 'listen', ...request });
+    const balancer: Balancer = { service, request, stream };
+    this.#balancers.set(request.service, balancer);
     const response = (await stream.head) as ListenResponse;
+    balancer.isRefused = 'refusal' in response;
     const shortcomings = shortcomingsOf(service, response);
     const ingress = ingressOf(response);
     if (!deepEqual(ingress, objects(at(service, 'status', 'loadBalancer', 'ingress')))) {

@@ -65,16 +65,14 @@ export class Relay<Request extends object> {
   readonly #listeners = new Set<Server>();
 
   constructor(input: Readable, output: Writable, accept: (stream: Stream, head: unknown) => void) {
-    this.#multiplexer = new Multiplexer(framesTo(output), (stream, head) =>
-      this.#isFull ? stream.reset('too many connections') : accept(stream, head),
-    );
+    this.#multiplexer = new Multiplexer(framesTo(output), accept);
     const broken = new Promise<void>((resolve) => output.on('error', () => resolve()));
     this.ended = Promise.race([receiveFrames(input, this.#multiplexer), broken]).then(() => {
       for (const listener of this.#listeners) listener.close();
     });
   }
 
-  get #isFull(): boolean {
+  get isFull(): boolean {
     return this.#multiplexer.size > MAX_CONNECTIONS;
   }
 
@@ -85,7 +83,7 @@ export class Relay<Request extends object> {
   /** Each connection to `endpoint` becomes a stream with this request, until the relay ends. */
   async listen(endpoint: Endpoint, request: Request): Promise<Server> {
     const listener = createServer(SOCKET_OPTIONS, (socket) =>
-      this.#isFull ? socket.destroy() : splice(this.open(request), socket, socket),
+      this.isFull ? socket.destroy() : splice(this.open(request), socket, socket),
     );
     await once(listener.listen(endpoint), 'listening');
     this.#listeners.add(listener);

@@ -67,6 +67,9 @@ export interface ContainerOptions {
   mayHaveVolumes?(): boolean;
   /** Of each node. */
   memoryBytes?: number;
+  /** The host is stopping. */
+  signal?: AbortSignal;
+  inform?(line: string): void;
 }
 
 function notReady(engine: Engine, lines: readonly string[]): UsageError {
@@ -86,13 +89,14 @@ export class Containers implements NodeRuntime {
 
   /** Finds the engine once, and removes the containers that a crash has left. Throws UsageError. */
   engine(): Promise<Engine> {
-    const { findEngine, record, isTemporary } = this.#options;
+    const { findEngine, record, isTemporary, signal, inform } = this.#options;
     this.#engine ??= findEngine()
       .then(async (engine) => {
         const left = isTemporary
           ? []
           : await engine.run(['ps', '--all', '--quiet', `--filter=label=${HOST_LABEL}=${record.id}`]);
-        await Promise.all(left.map((container) => retire(engine, container)));
+        if (left.length > 0) inform?.(`Waiting up to ${MAX_STOP_SECONDS} s for the nodes of the last start to end.`);
+        await Promise.all(left.map((container) => retire(engine, container, signal)));
         return engine;
       })
       .catch((error: unknown) => {
@@ -251,9 +255,8 @@ const remove = (engine: Engine, container: string): Promise<unknown> =>
     .run(['rm', '--force', '--volumes', ...(engine.name === 'podman' ? ['--time=0'] : []), container])
     .catch(() => undefined);
 
-/** The container of a host that was killed may still be stopping its pods. */
-const retire = (engine: Engine, container: string): Promise<unknown> =>
-  engine
-    .run(['stop', '-t', String(MAX_STOP_SECONDS + STOP_SECONDS), container])
-    .catch(() => undefined)
-    .then(() => remove(engine, container));
+/** The container of a host that was killed may still be stopping its pods. After `signal`, it is left to finish. */
+async function retire(engine: Engine, container: string, signal?: AbortSignal): Promise<void> {
+  await engine.run(['stop', '-t', String(MAX_STOP_SECONDS + STOP_SECONDS), container], signal).catch(() => undefined);
+  if (!signal?.aborted) await remove(engine, container);
+}

@@ -18,7 +18,8 @@ export interface RelayOptions {
 
 export function serveRelay(input: Readable, output: Writable, options: RelayOptions): Relay<HostRequest> {
   const { server, forwards = [], loadBalancers } = options;
-  const relay = new Relay<HostRequest>(input, output, (stream, head) => {
+  const relay: Relay<HostRequest> = new Relay(input, output, (stream, head) => {
+    if (relay.isFull) return stream.reset('too many connections');
     const request = head as NodeRequest | null;
     if (request?.type === 'listen')
       return listeners ? void listeners.serve(stream, head) : stream.sendHead(SHARED_HOST);

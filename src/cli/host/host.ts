@@ -69,9 +69,11 @@ export async function runHost(flags: HostFlags): Promise<void> {
       record: identity,
       settings,
       findEngine: () => identity.engine(nodeEngine),
-      images: new NodeImages(nodeImage, { onLine: say, signal: stop.signal, authorities }),
+      images: new NodeImages(nodeImage || undefined, { onLine: say, signal: stop.signal, authorities }),
       target: () => system.target,
       memoryBytes,
+      signal: stop.signal,
+      inform: say,
     });
     const engine = await runtime.engine();
     const { memoryBytes: available = Infinity } = await engine.info();
@@ -94,7 +96,7 @@ export async function runHost(flags: HostFlags): Promise<void> {
       inform: say,
       warn: (line) => say(line),
     });
-    onStopSignal(() => (stop.signal.aborted ? host.hurry() : stop.abort()));
+    onStopSignal((signal) => (stop.signal.aborted && signal !== 'SIGKILL' ? host.hurry() : stop.abort()));
     process.stdout.write(
       `Ready: up to ${maxNodes} nodes of ${formatBytes(memoryBytes)} each, with ${engine.name}. Ctrl-C stops them.\n`,
     );

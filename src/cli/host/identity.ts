@@ -130,7 +130,10 @@ export class HostIdentity implements VolumeRecord {
   }
 
   #adopt(owner: Owner | undefined): void {
-    if (owner === undefined) return;
+    if (owner === undefined) {
+      this.#warn('Warning: --node-volumes=adopt has no effect, because this folder was neither moved nor copied.');
+      return;
+    }
     if (isStillThere(owner))
       throw new UsageError(
         `${owner.folder} still uses the volumes that --node-volumes=adopt would take. Remove that folder first, or its ${HOST_FILE}.`,

@@ -60,6 +60,8 @@ export class LocalHost {
       target: () => this.#system().target,
       mayHaveVolumes: () => identity.hasEngine,
       isLocal: true,
+      signal,
+      inform: say,
       isTemporary: options.isTemporary === true,
     });
     this.#host = new NodeHost({
@@ -129,11 +131,14 @@ export class LocalHost {
     await Promise.race([this.#host.nextSync(), sleep(CLEANUP_MS, undefined, { ref: false })]);
   }
 
-  /** `force` ends the pods at once. */
+  /** `force` ends the pods at once. The death of the launcher, whose reason is SIGKILL, is no such request. */
   async stop(force?: AbortSignal): Promise<void> {
     this.#stop.abort();
-    if (force?.aborted) this.#host.hurry();
-    force?.addEventListener('abort', () => this.#host.hurry());
+    const hurry = (): void => {
+      if (force?.aborted && force.reason !== 'SIGKILL') this.#host.hurry();
+    };
+    hurry();
+    force?.addEventListener('abort', hurry);
     await this.#ended;
   }
 }

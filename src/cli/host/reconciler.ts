@@ -158,10 +158,11 @@ export class NodeHost {
     const kept = new Set(clusters.map(({ uid }) => uid));
     const isRemoved = ({ cluster }: Node): boolean => !kept.has(cluster.uid);
     for (const [key, node] of this.#nodes) if (!wanted.has(key)) this.#stopNode(key, isRemoved(node));
-    // Their volumes go next, and a new cluster may have their names.
-    await this.#untilStopped(isRemoved);
     for (const [key, { cluster, number }] of wanted)
       if (!this.#nodes.has(key) && !signal.aborted) this.#nodes.set(key, this.#startNode(cluster, number));
+    // Most such nodes end at once. The volumes of the others go with a later plan.
+    await Promise.race([this.#untilStopped(isRemoved), sleep(QUIET_STOP_MS, undefined, { ref: false })]);
+    for (const { cluster } of this.#stopping) kept.add(cluster.uid);
     await this.#removeVolumes([...kept]);
     for (const resolve of this.#onSync.splice(0, waiting)) resolve();
     return revision;
@@ -206,15 +207,16 @@ export class NodeHost {
       const { cluster, number, state, message } =
         nodes.find((node) => node.state === 'Failed') ?? nodes.find((node) => node.state !== 'Ready') ?? nodes[0]!;
       const text = state === 'Ready' ? '' : `node ${containerNodeName(number)}: ${message}`;
-      return { uid, nodes: nodes.length, version: cluster.version, state, message: text };
+      return { uid, nodes: nodes.length, version: cluster.version, settingsDigest: cluster.settingsDigest, state, message: text };
     });
   }
 
   #startNode(cluster: Assignment, number: number): Node {
     const [stop, hurry] = [new AbortController(), new AbortController()];
     const node: Node = { cluster, number, stop, hurry, state: 'Starting', message: 'starting' };
-    const hasSameVolume = (other: Node): boolean => other.cluster.uid === cluster.uid && other.number === number;
-    node.ended = this.#untilStopped(hasSameVolume).then(() => this.#keepRunning(node));
+    // It has this node's volume, or at least its container's name.
+    const isPredecessor = (other: Node): boolean => other.cluster.name === cluster.name && other.number === number;
+    node.ended = this.#untilStopped(isPredecessor).then(() => this.#keepRunning(node));
     return node;
   }
 
@@ -226,6 +228,7 @@ export class NodeHost {
     node.stop.abort();
     node.ended = node.ended!.then(() => {
       this.#stopping.delete(node);
+      this.#news.abort();
       this.#options.inform(`Stopped node ${containerNodeName(node.number)} of cluster ${node.cluster.name}.`);
     });
   }

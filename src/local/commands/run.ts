@@ -17,7 +17,7 @@ export function run(flags: string[], command: readonly string[], launch: typeof 
   let running: UserCommand | undefined;
   onStopSignal((signal) => {
     signalled.abort();
-    if (stopping.signal.aborted) force.abort();
+    if (stopping.signal.aborted) force.abort(signal);
     if (running) running.signal(signal);
     else stopping.abort(signal);
   });

@@ -45,6 +45,6 @@ function stopRequested(): { stopping: AbortSignal; force: AbortSignal } {
     stopping.abort();
   };
   for (const event of [...STOP_SIGNALS, 'disconnect']) process.on(event, onSignal);
-  process.on('disconnect', () => force.abort());
+  process.on('disconnect', () => force.abort('SIGKILL'));
   return { stopping: stopping.signal, force: force.signal };
 }

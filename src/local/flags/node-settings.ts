@@ -81,9 +81,12 @@ export const mountList = listOf('HOST_PATH:NODE_PATH[:ro]', (text) => {
   return `${mount.source}:${mount.target}${mount.isReadOnly ? ':ro' : ''}`;
 });
 
-export const registryList = listOf('[REGISTRY=]URL', (text) => {
-  parseRegistry(text);
-  return text;
-});
+export const registryList: ValueType<string[]> = {
+  ...listOf('[REGISTRY=]URL', (text) => {
+    parseRegistry(text);
+    return text;
+  }),
+  isSensitive: true,
+};
 
 export const authorityList = listOf('FILE', (text) => resolve(text));

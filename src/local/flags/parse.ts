@@ -54,8 +54,8 @@ export function readFlags(occurrences: readonly Occurrence[]): ParsedFlags {
       values[name] = type.read(text, values[name]);
     } catch (error) {
       const reason = (error as Error).message.replace(/\.$/, '');
-      const withoutPassword = text.replace(/:\/\/[^/@:]*:[^/@]*@/, '://***@');
-      throw new UsageError(`invalid argument ${JSON.stringify(withoutPassword)} for --${written}: ${reason}.`);
+      const value = type.isSensitive ? '' : ` ${JSON.stringify(text)}`;
+      throw new UsageError(`invalid argument${value} for --${written}: ${reason}.`);
     }
     given[name] = type.repeatable ? [given[name], text].filter(Boolean).join() : text;
   }

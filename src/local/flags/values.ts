@@ -16,6 +16,8 @@ export interface ValueType<T> {
   bare?: string;
   /** Whether repeating the flag adds to its value. */
   repeatable?: true;
+  /** An invalid value may hold a credential, so no error repeats it. */
+  isSensitive?: true;
   /** The form in `/flagz`, if it is not the text as given. */
   show?(text: string): string;
 }

@@ -16,6 +16,12 @@ export const SIMULATED_RANGE = '198.18.';
 export const ENFORCEMENT_LABEL = 'gunwale.node.kubernetes.io/network-policies';
 export type Enforcement = 'enforced' | 'no-kernel-support' | 'old-image';
 
+/** Why a node does not enforce NetworkPolicies, given the value of its label. */
+export const whyUnenforced = (enforcement: string | undefined): string =>
+  enforcement === 'no-kernel-support'
+    ? "the kernel of the nodes' engine lacks nftables queues (CONFIG_NFT_QUEUE) or conntrack labels"
+    : "the nodes' host or image is too old. Update the host, and build the image again";
+
 /** `number` starts at 1. */
 export const containerNodeName = (number: number): string => `gunwale-${number}`;
 

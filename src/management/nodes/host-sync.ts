@@ -1,6 +1,5 @@
 /** Tells a host which nodes to run, and when to ask again. */
 import { Buffer } from 'node:buffer';
-import { digest } from '../../apiserver/config/bootstrap-marker.ts';
 import { CLUSTERS_PREFIX, type ClusterObject, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Assignment, HostChanges, HostGrant, HostPlan, HostSync } from '../../apiserver/tenants/node-hosts.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
@@ -11,7 +10,7 @@ import type { Keyspace, StoredRecord } from '../../protocol/storage/keyspace.ts'
 import { clusterKey, eachRecord, isConflict } from '../lifecycle/objects.ts';
 import { isExpired } from '../lifecycle/runs/expiry.ts';
 import { patchStatus } from '../lifecycle/status.ts';
-import { type Host, placeNodes, serves } from './placement.ts';
+import { type Host, isCurrent, placeNodes, serves, settingsDigestOf } from './placement.ts';
 import { markNodesStopped } from './stale-status.ts';
 
 const ATTEMPTS = 5;
@@ -23,8 +22,6 @@ function concerning(grant: HostGrant, record: StoredRecord): ClusterObject | und
   const cluster = decodeStored(record) as unknown as ClusterObject;
   return serves(grant, cluster) || cluster.status?.nodeHost?.name === grant.name ? cluster : undefined;
 }
-
-const digestOf = ({ status }: ClusterObject): string => digest(status?.settings?.featureGates ?? {});
 
 /** Throws 409 if a cluster has changed meanwhile. That is what keeps two hosts from claiming the same one. */
 async function plan(deployment: Deployment, grant: Host, sync: HostSync): Promise<HostPlan> {
@@ -39,7 +36,7 @@ async function plan(deployment: Deployment, grant: Host, sync: HostSync): Promis
     wanting.push({ ...cluster, spec });
   }
   const clusters: Assignment[] = [];
-  const reported = new Set(sync.reports.map(({ uid }) => uid));
+  const reports = new Map(sync.reports.map((report) => [report.uid, report]));
   const restarting: ClusterObject[] = [];
   for (const { cluster, nodes, condition } of placeNodes(grant, sync, wanting)) {
     const claim = nodes === undefined ? {} : { nodeHost: { name: grant.name, id: sync.id } };
@@ -50,10 +47,10 @@ async function plan(deployment: Deployment, grant: Host, sync: HostSync): Promis
       name,
       uid: uid!,
       version: versionOf(cluster) ?? DEFAULT_RELEASE,
-      settingsDigest: digestOf(cluster),
+      settingsDigest: settingsDigestOf(cluster),
       nodes,
     });
-    if (nodes > 0 && cluster.status?.nodeHost && !reported.has(uid!)) restarting.push(cluster);
+    if (nodes > 0 && cluster.status?.nodeHost && !isCurrent(reports.get(uid!), cluster)) restarting.push(cluster);
   }
   // A webhook that runs on these nodes can reject it, and must not keep them from starting.
   await Promise.allSettled(restarting.map((cluster) => markNodesStopped(deployment, cluster)));

@@ -3,6 +3,7 @@
  * cluster stays with that host until it has no nodes, because its volumes are there.
  */
 
+import { digest } from '../../apiserver/config/bootstrap-marker.ts';
 import type { PolicyBundle } from '../../apiserver/policy/bundle.ts';
 import { remainingMs } from '../../apiserver/policy/issued-credentials.ts';
 import { type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
@@ -82,10 +83,18 @@ function obstacleOf(grant: HostGrant, cluster: ClusterObject): Condition | undef
   return nodesCondition('NoHost', `host ${grant.name} has the cluster's volumes, but no longer serves it`);
 }
 
+export const settingsDigestOf = ({ status }: ClusterObject): string => digest(status?.settings?.featureGates ?? {});
+
+/** Otherwise the host is about to start all of the cluster's nodes. */
+export const isCurrent = (report: NodeReport | undefined, cluster: ClusterObject): boolean =>
+  report !== undefined &&
+  report.version === cluster.status?.version &&
+  [undefined, settingsDigestOf(cluster)].includes(report.settingsDigest);
+
 function reported(host: string, cluster: ClusterObject, nodes: number, report: NodeReport | undefined): Condition {
   if (nodes < cluster.spec.nodes!)
     return nodesCondition('NoHost', `host ${host} has the cluster's volumes, and room for ${nodes} of its nodes`);
-  return report?.nodes === nodes && report.version === cluster.status?.version
+  return report?.nodes === nodes && isCurrent(report, cluster)
     ? nodesCondition(report.state, report.message)
     : nodesCondition('Starting', `host ${host} is starting the nodes`);
 }

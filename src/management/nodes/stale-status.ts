@@ -10,7 +10,7 @@ import { callTenant } from '../tenant-api.ts';
 const isReady = (node: KubeObject): boolean =>
   objects(at(node, 'status', 'conditions')).some(({ type, status }) => type === 'Ready' && status === 'True');
 
-/** For a cluster whose host runs none of its nodes. The node lifecycle controller would say the same a minute later. */
+/** For a cluster whose nodes are all about to start. The node lifecycle controller would say the same a minute later. */
 export async function markNodesStopped(deployment: Deployment, cluster: ClusterObject): Promise<void> {
   const tenant = await publishedTenant(deployment, cluster, 'asLastRead');
   if (tenant === undefined) return;

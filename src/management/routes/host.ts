@@ -47,6 +47,7 @@ const syncSchema = v.object({
       uid: shortText,
       nodes: count(MAX_CAPACITY),
       version: shortText,
+      settingsDigest: v.optional(shortText),
       state: v.picklist(NODE_STATES),
       message: v.pipe(
         v.string(),

@@ -1,12 +1,8 @@
 /** Warns of a NetworkPolicy that the cluster's container nodes will not enforce. */
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { containerNodeName, ENFORCEMENT_LABEL } from '../../../machinery/meta/container-nodes.ts';
+import { containerNodeName, ENFORCEMENT_LABEL, whyUnenforced } from '../../../machinery/meta/container-nodes.ts';
 import { nodeLabels } from '../../admission/lookup.ts';
 import type { RequestContext } from '../../context/context.ts';
-
-const NO_KERNEL_SUPPORT =
-  "the kernel of the nodes' engine lacks nftables queues (CONFIG_NFT_QUEUE) or conntrack labels";
-const TOO_OLD = "the nodes' host or image is too old. Update the host, and build the image again";
 
 export const isEnforceable = ({ config }: RequestContext, { group, resource }: Resource): boolean =>
   resource === 'networkpolicies' && group === 'networking.k8s.io' && Boolean(config.containerNodes);
@@ -18,6 +14,6 @@ export async function enforcementWarnings(ctx: RequestContext): Promise<string[]
   const hasStarted = enforcement !== undefined || labels?.['kubernetes.io/hostname'] !== undefined;
   if (!hasStarted || enforcement === 'enforced') return [];
   return [
-    `this NetworkPolicy is not enforced, because ${enforcement === 'no-kernel-support' ? NO_KERNEL_SUPPORT : TOO_OLD}`,
+    `this NetworkPolicy is not enforced, because ${whyUnenforced(enforcement)}`,
   ];
 }

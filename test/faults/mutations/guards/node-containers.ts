@@ -59,8 +59,8 @@ export const guards: Guard[] = [
   {
     guard: "a flag's error hides a URL's password",
     file: 'src/local/flags/parse.ts',
-    find: 'JSON.stringify(withoutPassword)',
-    replace: 'JSON.stringify(text)',
+    find: 'type.isSensitive',
+    replace: 'false',
     test: `${SETTINGS} > a registry's password is refused, and not repeated`,
   },
   {

@@ -87,7 +87,9 @@ test('a Node is not Ready while its host does not run it', async () => {
     await m.call('POST', `${HOST}/sync`, { id: 'id', capacity: 1, reports });
     return (await call('GET', NODE)).body.status.conditions[0].status;
   }
-  expect(await statusAfter([{ uid, nodes: 1, version: '1.36', state: 'Ready', message: '' }])).toBe('True');
+  const report = { uid, nodes: 1, version: '1.36', state: 'Ready', message: '' };
+  expect(await statusAfter([report])).toBe('True');
+  expect(await statusAfter([{ ...report, settingsDigest: 'other' }])).toBe('Unknown');
   expect(await statusAfter([])).toBe('Unknown');
 });
 
