@@ -119,7 +119,9 @@ test('a stop says what it waits for, and a second Ctrl-C ends it', async () => {
 test('a start after a killed host says what it waits for, and Ctrl-C leaves the pods their time', async () => {
   const place = new Workplace();
   const server = await place.serve(`${START} --nodes 1`);
-  await place.run(LOAD + apply(podOf('deaf', 'exec sleep 1d', { terminationGracePeriodSeconds: 60 })) + untilReady('deaf'));
+  await place.run(
+    LOAD + apply(podOf('deaf', 'exec sleep 1d', { terminationGracePeriodSeconds: 60 })) + untilReady('deaf'),
+  );
   process.kill(-server.child.pid!, 'SIGKILL');
   await server.ended;
   const next = place.start(`exec ${START}`);

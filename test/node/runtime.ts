@@ -7,7 +7,7 @@ import { run } from './run.ts';
 const argument = (name: string): string => new RegExp(`^ARG ${name}=(.+)$`, 'm').exec(imageFile('Containerfile'))![1]!;
 
 export const CONTAINERD_VERSION = argument('CONTAINERD_VERSION');
-export const RUNC_VERSION = argument('RUNC_VERSION');
+const RUNC_VERSION = argument('RUNC_VERSION');
 /** The image's own release, 1.1.1, is not served as a module. */
 const POLICIES_VERSION = '1.2.0';
 

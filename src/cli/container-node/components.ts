@@ -25,7 +25,7 @@ export const HEALTH_URLS = { 'kube-proxy': 'http://127.0.0.1:10256/healthz', cor
 export async function knownGates(gates: Gates = {}): Promise<Gates> {
   if (Object.keys(gates).length === 0) return gates;
   const help = await runCommand('kubelet', ['--help']);
-  const listed = new Set(help.match(/\w+(?==true\|false )/g));
+  const listed = new Set(help.split(/\s/).flatMap((word) => /^(\w+)=true\|false$/.exec(word)?.[1] ?? []));
   const entries = Object.entries(gates);
   const unknown = entries.filter(([name]) => !listed.has(name)).map(([name]) => name);
   if (unknown.length > 0) warn(`its kubelet cannot set these feature gates: ${unknown.join(', ')}.`);

@@ -3,7 +3,12 @@ import { isIPv4 } from 'node:net';
 import { UsageError } from '../../local/usage.ts';
 import { at, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { CONTAINER_NODE_LABEL, containerNodeName, type Enforcement, whyUnenforced } from '../../machinery/meta/container-nodes.ts';
+import {
+  CONTAINER_NODE_LABEL,
+  containerNodeName,
+  type Enforcement,
+  whyUnenforced,
+} from '../../machinery/meta/container-nodes.ts';
 import type { Stream } from '../../protocol/wire/multiplexer.ts';
 import type { Client } from '../shared/client.ts';
 import { until, warn } from './daemons.ts';
@@ -58,7 +63,8 @@ export class NodeControllers {
     this.#followVolumes();
     const isFirst = name === containerNodeName(1);
     if (featureGates === undefined) {
-      if (isFirst) warn('the server is of release 0.4.0, so the cluster has neither load balancers nor NetworkPolicies.');
+      if (isFirst)
+        warn('the server is of release 0.4.0, so the cluster has neither load balancers nor NetworkPolicies.');
       return;
     }
     if (isFirst) this.#followServices();

@@ -19,21 +19,28 @@ export class Warnings {
   }
 
   /** The object's last message is not repeated. A namespace that is being deleted takes none. */
-  async record(kind: keyof typeof API_VERSIONS, { metadata }: KubeObject, reason: string, message: string): Promise<void> {
+  async record(
+    kind: keyof typeof API_VERSIONS,
+    { metadata }: KubeObject,
+    reason: string,
+    message: string,
+  ): Promise<void> {
     const { uid, name, namespace } = metadata;
     if (this.#recorded.get(uid!) === message) return;
     const now = withoutFraction(new Date().toISOString());
-    await this.#client().json('POST', `/api/v1/namespaces/${namespace}/events`, {
-      metadata: { generateName: `${name!.slice(0, MAX_NAME_PREFIX)}-` },
-      involvedObject: { apiVersion: API_VERSIONS[kind], kind, namespace, name, uid },
-      type: 'Warning',
-      reason,
-      message,
-      source: this.#source,
-      firstTimestamp: now,
-      lastTimestamp: now,
-      count: 1,
-    }).catch(ignoreStatus(403, 404));
+    await this.#client()
+      .json('POST', `/api/v1/namespaces/${namespace}/events`, {
+        metadata: { generateName: `${name!.slice(0, MAX_NAME_PREFIX)}-` },
+        involvedObject: { apiVersion: API_VERSIONS[kind], kind, namespace, name, uid },
+        type: 'Warning',
+        reason,
+        message,
+        source: this.#source,
+        firstTimestamp: now,
+        lastTimestamp: now,
+        count: 1,
+      })
+      .catch(ignoreStatus(403, 404));
     this.#recorded.set(uid!, message);
   }
 

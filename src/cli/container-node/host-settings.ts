@@ -1,5 +1,15 @@
 /** Applies what the person who runs the host has given its nodes: folders, registries and CA certificates. */
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { UsageError } from '../../local/usage.ts';
 import { runCommand } from './daemons.ts';
@@ -46,7 +56,9 @@ function createMountPoint(path: string, isFolder: boolean): void {
   if (existsSync(path)) {
     if (statSync(path).isDirectory() === isFolder) return;
     const [needed, found] = isFolder ? ['folder', 'file'] : ['file', 'folder'];
-    throw new UsageError(`--node-mount needs a ${needed} at ${path}, where the node has a ${found}. Choose another path`);
+    throw new UsageError(
+      `--node-mount needs a ${needed} at ${path}, where the node has a ${found}. Choose another path`,
+    );
   }
   createMountPoint(dirname(path), true);
   appendFileSync(MOUNT_POINTS, `${path}\0`);

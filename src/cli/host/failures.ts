@@ -17,7 +17,7 @@ const REMEDIES: readonly [cause: RegExp, remedy: string][] = [
   ],
   [/exec format error/i, 'The image is for another processor. Build it on this engine with "gunwale image build"'],
   [/mounts denied|is not shared from the host|statfs /i, "Share the folders of --node-mount with the engine's VM"],
-  [/bridge.*not found|network bridge is ambiguous/i, "Turn the engine's default bridge network on"],
+  [/network bridge not found/i, "Turn the engine's default bridge network on"],
 ];
 
 export function failureOf(engine: Engine, lines: readonly string[], code: unknown): UsageError {

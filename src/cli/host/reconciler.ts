@@ -207,7 +207,14 @@ export class NodeHost {
       const { cluster, number, state, message } =
         nodes.find((node) => node.state === 'Failed') ?? nodes.find((node) => node.state !== 'Ready') ?? nodes[0]!;
       const text = state === 'Ready' ? '' : `node ${containerNodeName(number)}: ${message}`;
-      return { uid, nodes: nodes.length, version: cluster.version, settingsDigest: cluster.settingsDigest, state, message: text };
+      return {
+        uid,
+        nodes: nodes.length,
+        version: cluster.version,
+        settingsDigest: cluster.settingsDigest,
+        state,
+        message: text,
+      };
     });
   }
 

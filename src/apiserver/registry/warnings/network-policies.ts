@@ -13,7 +13,5 @@ export async function enforcementWarnings(ctx: RequestContext): Promise<string[]
   const enforcement = labels?.[ENFORCEMENT_LABEL];
   const hasStarted = enforcement !== undefined || labels?.['kubernetes.io/hostname'] !== undefined;
   if (!hasStarted || enforcement === 'enforced') return [];
-  return [
-    `this NetworkPolicy is not enforced, because ${whyUnenforced(enforcement)}`,
-  ];
+  return [`this NetworkPolicy is not enforced, because ${whyUnenforced(enforcement)}`];
 }

@@ -31,7 +31,12 @@ test.for([
 test("a registry's password is refused, and not repeated", () => {
   const parse = () => given('--node-registry=docker.io=https://me:secret@mirror');
   expect(parse).toThrow('takes no credentials');
-  for (const url of ['https://me:secret@mirror', 'https://secret@mirror', 'me:secret@mirror', 'https://mirror?a=secret'])
+  for (const url of [
+    'https://me:secret@mirror',
+    'https://secret@mirror',
+    'me:secret@mirror',
+    'https://mirror?a=secret',
+  ])
     expect(() => given(`--node-registry=${url}`)).toThrow(/^(?!.*secret)invalid argument/);
 });
 
