@@ -67,11 +67,14 @@ function images(upstream: string): Image[] {
   const pet = (name: string): Image => ({
     ...server,
     names: namesOf(name),
-    layers: [...server.layers, (files) => {
-files.copy('/data.json', join(upstream, name, 'html/data.json'));
-// The ImageVolume test reads it from the published image, which is built on Alpine.
-files.write('/etc/os-release', 'NAME="Alpine Linux"\n');
-}],
+    layers: [
+      ...server.layers,
+      (files) => {
+        files.copy('/data.json', join(upstream, name, 'html/data.json'));
+        // The ImageVolume test reads it from the published image, which is built on Alpine.
+        files.write('/etc/os-release', 'NAME="Alpine Linux"\n');
+      },
+    ],
     command: ['test-webserver'],
   });
   return [
