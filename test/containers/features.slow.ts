@@ -81,7 +81,8 @@ test('a change of feature gates reaches the kubelet of a running cluster', async
   const configuration = () =>
     place.run('kubectl --kubeconfig team get --raw /api/v1/nodes/gunwale-1/proxy/configz').catch(String);
   expect(await configuration()).not.toContain('ContainerStopSignals');
-  await place.run('gunwale cluster update team --feature-gates=ContainerStopSignals=true');
+  // An update without a change waits for the nodes.
+  await place.run('gunwale cluster update team --feature-gates=ContainerStopSignals=true; gunwale cluster update team');
   expect(await configuration()).toContain('"ContainerStopSignals":true');
 });
 
