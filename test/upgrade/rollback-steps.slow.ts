@@ -103,7 +103,11 @@ test.each([
 
   const refused = await shell(documentedSteps()).ended;
   expect(refused.code).toBe(1);
-  expect(refused.stdout.match(/^\w+: cluster\/\w+/gm)).toEqual([
+  const findings = refused.stdout.match(/^\w+: cluster\/.*/gm)!;
+  const aboutEvents = findings.filter((line) => /^warning: .*\bevents\b.*expir|^warning: .*expir.*\bevents\b/.test(line));
+  expect(aboutEvents).toHaveLength(4);
+  const others = findings.filter((line) => !aboutEvents.includes(line));
+  expect(others.map((line) => /^\w+: cluster\/\w+/.exec(line)![0])).toEqual([
     'error: cluster/containers',
     'error: cluster/deleted',
     'error: cluster/metrics',

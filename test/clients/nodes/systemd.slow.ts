@@ -8,6 +8,7 @@ import { gunwale, outputOf } from '../../e2e/cli/run.ts';
 import { BUSYBOX } from '../../node/images.ts';
 import type { Machine } from '../../node/machine.ts';
 import { ENVIRONMENT, KUBELETS } from '../../node/programs.ts';
+import { RUNTIME } from '../../node/runtime.ts';
 import { eventually } from '../../node/run.ts';
 import { startTestbed, type Testbed } from '../../node/testbed.ts';
 
@@ -26,7 +27,7 @@ const setting = async (unit: string, name: string): Promise<string> =>
   (await shell(`sed -n 's/^${name}=//p' ${UNITS}/${unit}.service`)).trim();
 
 function install(...flags: string[]): Promise<string> {
-  const path = `PATH=/run/bin:${KUBELETS['1.34']}:${ENVIRONMENT.PATH}`;
+  const path = `PATH=/run/bin:${KUBELETS['1.34']}:${RUNTIME}/bin:${ENVIRONMENT.PATH}`;
   return machine.run([
     'env',
     path,
