@@ -104,7 +104,9 @@ test.each([
   const refused = await shell(documentedSteps()).ended;
   expect(refused.code).toBe(1);
   const findings = refused.stdout.match(/^\w+: cluster\/.*/gm)!;
-  const aboutEvents = findings.filter((line) => /^warning: .*\bevents\b.*expir|^warning: .*expir.*\bevents\b/.test(line));
+  const aboutEvents = findings.filter((line) =>
+    /^warning: .*\bevents\b.*expir|^warning: .*expir.*\bevents\b/.test(line),
+  );
   expect(aboutEvents).toHaveLength(4);
   const others = findings.filter((line) => !aboutEvents.includes(line));
   expect(others.map((line) => /^\w+: cluster\/\w+/.exec(line)![0])).toEqual([

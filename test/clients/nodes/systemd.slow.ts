@@ -8,8 +8,8 @@ import { gunwale, outputOf } from '../../e2e/cli/run.ts';
 import { BUSYBOX } from '../../node/images.ts';
 import type { Machine } from '../../node/machine.ts';
 import { ENVIRONMENT, KUBELETS } from '../../node/programs.ts';
-import { RUNTIME } from '../../node/runtime.ts';
 import { eventually } from '../../node/run.ts';
+import { RUNTIME } from '../../node/runtime.ts';
 import { startTestbed, type Testbed } from '../../node/testbed.ts';
 
 const UNITS = '/etc/systemd/system';
