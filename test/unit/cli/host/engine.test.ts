@@ -10,6 +10,8 @@ import { temporaryFolder } from '../../../support/temporary.ts';
 import { answers, engines, nodeOf, runtimeOf, stubEnvironment } from './support.ts';
 
 const STOPPED = 'echo "Cannot connect to the Docker daemon. Is the docker daemon running?" >&2; exit 1';
+const REFUSED =
+  /^docker refuses a privileged container, which a node needs: .*(caps|denied|not privileged).*Use an engine that allows --privileged/;
 const DOCKER = {
   OSType: 'linux',
   Architecture: 'x86_64',
@@ -66,13 +68,10 @@ describe('the engine', () => {
     expect(calls('run')).toEqual([expect.stringContaining(' --userns=host ')]);
   });
 
-  test.for([
-    [
-      'docker: Error response from daemon: unable to apply caps: operation not permitted: unknown.',
-      'allows --privileged',
-    ],
-    ['docker: Error response from daemon: authorization denied by plugin opa.', 'allows --privileged'],
-    ['gunwale: the container is not privileged', 'allows --privileged'],
+  test.for<[string, string | RegExp]>([
+    ['docker: Error response from daemon: unable to apply caps: operation not permitted: unknown.', REFUSED],
+    ['docker: Error response from daemon: authorization denied by plugin opa.', REFUSED],
+    ['gunwale: the container is not privileged', REFUSED],
     ['gunwale: kubelet keeps failing: inotify_init: too many open files', 'fs.inotify.max_user_instances'],
     ['gunwale: the cgroup controller cpu is not delegated to it', 'Delegate=yes'],
     ['docker: Error response from daemon: Mounts denied:', "with the engine's VM"],
