@@ -24,7 +24,7 @@ export interface ContainerRuntime {
   stop(id: string, seconds: number): Promise<unknown>;
 }
 
-export function grpcFrame(message: Uint8Array): Buffer {
+function grpcFrame(message: Uint8Array): Buffer {
   const header = Buffer.alloc(GRPC_HEADER_BYTES);
   header.writeUInt32BE(message.length, 1);
   return Buffer.concat([header, message]);

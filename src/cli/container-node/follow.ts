@@ -79,8 +79,3 @@ export function serialized(what: string, work: () => Promise<void>): () => void 
     void drain();
   };
 }
-
-/** As `Promise.all`, but it rejects only when all the work has ended. */
-export async function settleAll(work: readonly Promise<unknown>[]): Promise<void> {
-  for (const result of await Promise.allSettled(work)) if (result.status === 'rejected') throw result.reason;
-}

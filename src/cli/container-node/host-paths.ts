@@ -1,10 +1,11 @@
 /** Tells a pod when it can write to a path of the node that is part of the image, and so does not outlast a stop. */
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { at, objects, text } from '../../machinery/api/fields.ts';
+import { lastingContainersOf } from '../../apiserver/admission/pods.ts';
+import { at, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import { together } from '../../util/together.ts';
 import type { Warnings } from './events.ts';
-import { settleAll } from './follow.ts';
 
 /** A single file that exists is nearly always there to be read. */
 function isInImage(path: string): boolean {
@@ -19,8 +20,7 @@ const pathOf = (source: JsonObject | undefined): string =>
 
 /** `claimed`: the specs of the PersistentVolumes, by their claim's `NAMESPACE/NAME`. */
 function writablePaths(pod: KubeObject, claimed: ReadonlyMap<string, JsonObject>): string[] {
-  const containers = [...objects(at(pod, 'spec', 'containers')), ...objects(at(pod, 'spec', 'initContainers'))];
-  const mounts = containers.flatMap(({ volumeMounts }) => objects(volumeMounts));
+  const mounts = lastingContainersOf(mapOf(pod.spec)).flatMap(({ volumeMounts }) => objects(volumeMounts));
   const written = new Set(mounts.filter(({ readOnly }) => !readOnly).map(({ name }) => name));
   const claimOf = (volume: JsonObject): string =>
     `${pod.metadata.namespace}/${text(at(volume, 'persistentVolumeClaim', 'claimName'))}`;
@@ -30,7 +30,7 @@ function writablePaths(pod: KubeObject, claimed: ReadonlyMap<string, JsonObject>
     .filter((path) => path.startsWith('/'));
 }
 
-export function warnOfLostPaths(
+export async function warnOfLostPaths(
   warnings: Warnings,
   pods: readonly KubeObject[],
   volumes: readonly KubeObject[],
@@ -48,5 +48,5 @@ export function warnOfLostPaths(
     const message = `Files that are written to ${lost.join(', ')} are lost when the node stops, because that is part of its image. Use a path below /var, or mount it read-only`;
     await warnings.record('Pod', pod, 'HostPathNotKept', message);
   };
-  return settleAll(pods.map(check));
+  await together(...pods.map(check));
 }

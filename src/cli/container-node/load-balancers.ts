@@ -1,13 +1,14 @@
 /** The controller of LoadBalancer Services. The host listens for them on its loopback, and relays each connection here. */
 import { spawn } from 'node:child_process';
 import { isIPv4 } from 'node:net';
+import { inNamespace } from '../../apiserver/resources/change.ts';
 import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { isLoopbackIPv4, isServedByNodes } from '../../machinery/meta/container-nodes.ts';
 import type { Stream } from '../../protocol/wire/multiplexer.ts';
+import { together } from '../../util/together.ts';
 import { type Client, ignoreStatus } from '../shared/client.ts';
 import { Warnings } from './events.ts';
-import { settleAll } from './follow.ts';
 import type { Endpoint, ListenRequest, ListenResponse, NodeRequest } from './protocol.ts';
 import { type Relay, splice, spliceTo } from './relay.ts';
 
@@ -23,7 +24,6 @@ interface Balancer {
   isRefused?: boolean;
 }
 
-const keyOf = ({ metadata }: KubeObject): string => `${metadata.namespace}/${metadata.name}`;
 const portsOf = (service: KubeObject): JsonObject[] => objects(at(service, 'spec', 'ports'));
 const isTcp = ({ protocol }: JsonObject): boolean => protocol === 'TCP';
 
@@ -31,7 +31,7 @@ function requestOf(service: KubeObject): ListenRequest {
   const asked = text(at(service, 'spec', 'loadBalancerIP'));
   const ports = portsOf(service).filter(isTcp).slice(0, MAX_PORTS);
   return {
-    service: keyOf(service),
+    service: inNamespace(service),
     ...(isLoopbackIPv4(asked) && { address: asked }),
     ports: ports.map(({ port, nodePort }) => ({ port: Number(port), ...(nodePort && { nodePort: Number(nodePort) }) })),
   };
@@ -93,7 +93,7 @@ export class LoadBalancers {
 
   /** One Service that fails does not hold up the others. */
   async sync(services: readonly KubeObject[]): Promise<void> {
-    const served = new Map(services.filter(isServedByNodes).map((service) => [keyOf(service), service]));
+    const served = new Map(services.filter(isServedByNodes).map((service) => [inNamespace(service), service]));
     const before = this.#balancers.size;
     for (const [key, { request, stream }] of this.#balancers) {
       const service = served.get(key);
@@ -106,7 +106,7 @@ export class LoadBalancers {
     if (this.#balancers.size < before)
       for (const { stream, isRefused } of this.#balancers.values()) if (isRefused) stream.reset('it asks again');
     this.#warnings.keepOnly([...served.values()]);
-    await settleAll([...served.values()].map((service) => this.#serve(service)));
+    await together(...[...served.values()].map((service) => this.#serve(service)));
   }
 
   async #serve(service: KubeObject): Promise<void> {

@@ -14,9 +14,9 @@ import {
   volumeFor,
   volumeNameOf,
 } from '../../machinery/meta/local-volumes.ts';
+import { together } from '../../util/together.ts';
 import { type Client, ignoreStatus } from '../shared/client.ts';
 import { Warnings } from './events.ts';
-import { settleAll } from './follow.ts';
 
 const VOLUMES = '/api/v1/persistentvolumes';
 
@@ -39,7 +39,7 @@ export class Provisioner {
     const waiting = claims.filter((claim) => awaitsNode(claim, this.#node) && !names.has(volumeNameOf(claim)));
     const own = volumes.filter((volume) => isProvisionedOn(volume, this.#node));
     this.#warnings.keepOnly(waiting);
-    await settleAll([...waiting.map((claim) => this.#provision(claim)), ...own.map((volume) => this.#keep(volume))]);
+    await together(...waiting.map((claim) => this.#provision(claim)), ...own.map((volume) => this.#keep(volume)));
   }
 
   async #provision(claim: KubeObject): Promise<void> {

@@ -2,10 +2,12 @@
  * Ends a node's containers as the kubelet would for a deleted pod: the preStop hook, the stop signal, the grace period,
  * and sidecars last. The kubelet has exited by then, so the pods stay as they are, and run again at the next start.
  */
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { get } from 'node:http';
 import { get as getSecurely } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { lastingContainersOf } from '../../apiserver/admission/pods.ts';
+import { writePrivately } from '../../local/files/files.ts';
 import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { ContainerRuntime, RunningContainer } from './cri.ts';
@@ -83,18 +85,17 @@ class PodShutdown {
 
   async #stop({ id, name }: RunningContainer, turn?: Promise<unknown>): Promise<void> {
     const { runtime, warn } = this.#options;
-    const report = (what: string) => (error: Error) =>
-      warn(`${what} ${name} in ${this.#title} failed: ${error.message}`);
     // A hook's output is the pod's own, and stays out of the host's log.
     await this.#runHook(id, name).catch(() => warn(`the preStop hook of container ${name} in ${this.#title} failed.`));
     await turn;
     const stop = (): Promise<unknown> => runtime.stop(id, Math.max(MIN_SIGNAL_SECONDS, this.#secondsLeft));
-    await this.#withoutSuccess(id, stop).catch(report('stopping container'));
+    await this.#withoutSuccess(id, stop).catch(({ message }: Error) =>
+      warn(`stopping container ${name} in ${this.#title} failed: ${message}`),
+    );
   }
 
   async #runHook(id: string, name: string): Promise<void> {
-    const containers = [...objects(this.#spec.containers), ...objects(this.#spec.initContainers)];
-    const container = containers.find((one) => one.name === name) ?? {};
+    const container = lastingContainersOf(this.#spec).find((one) => one.name === name) ?? {};
     const { exec, httpGet, sleep: pause } = mapOf(at(container, 'lifecycle', 'preStop'));
     const seconds = this.#secondsLeft;
     if (seconds === 0) return;
@@ -113,11 +114,9 @@ class PodShutdown {
   async #withoutSuccess(id: string, stop: () => Promise<unknown>): Promise<void> {
     if (this.#spec.restartPolicy === 'Always') return void (await stop());
     const path = `${this.#options.recordFolder ?? CONTAINER_RECORDS}/${id}/status`;
-    const record = await readFile(path).catch(() => undefined);
+    const record = await readFile(path, 'utf8').catch(() => undefined);
     await stop();
-    if (record === undefined) return;
-    await writeFile(`${path}.running`, record, { mode: 0o600, flush: true });
-    await rename(`${path}.running`, path);
+    if (record !== undefined) writePrivately(path, record, { flush: true });
   }
 }
 

@@ -24,7 +24,7 @@ const OBSTACLES: Readonly<Record<string, string>> = {
 };
 
 /** The same at every start, and another for each Service, so that all can have the same port. */
-export function addressFor(clusterUid: string, service: string): string {
+function addressFor(clusterUid: string, service: string): string {
   const [first, second, third] = createHash('sha256').update(`${clusterUid}/${service}`).digest();
   return `127.${1 + (first! % 254)}.${second}.${1 + (third! % 254)}`;
 }

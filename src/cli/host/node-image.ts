@@ -105,13 +105,15 @@ export async function buildNodeImage(
   });
 }
 
+const MISSING = 'is missing';
+
 /** Why the engine cannot run the image yet, or undefined. */
 async function lackOf(engine: Engine, name: string): Promise<string | undefined> {
   const [found, { architecture }] = await Promise.all([
     engine.run(['image', 'inspect', '--format={{.Architecture}}', '--', name]).catch(() => undefined),
     engine.info(),
   ]);
-  if (found === undefined) return 'is missing';
+  if (found === undefined) return MISSING;
   const [built = architecture] = found;
   return architecture === undefined || built === architecture
     ? undefined
@@ -133,25 +135,25 @@ export class NodeImages {
   /** `onWait` is told if the image is not there yet. Throws UsageError. */
   async ensure(engine: Engine, release: Release, onWait: (what: string) => void): Promise<string> {
     const name = this.#chosen ?? nodeImageName(release);
-    if (!this.#pending.has(name) && (await lackOf(engine, name)) === undefined) return name;
+    const lack = this.#pending.has(name) ? MISSING : await lackOf(engine, name);
+    if (lack === undefined) return name;
     onWait(this.#chosen === undefined ? 'building the node image, which takes a few minutes' : `pulling ${name}`);
     const pending =
-      this.#pending.get(name) ?? this.#fetch(engine, release, name).finally(() => this.#pending.delete(name));
+      this.#pending.get(name) ?? this.#fetch(engine, release, name, lack).finally(() => this.#pending.delete(name));
     this.#pending.set(name, pending);
     await pending;
     return name;
   }
 
-  async #fetch(engine: Engine, release: Release, name: string): Promise<void> {
+  async #fetch(engine: Engine, release: Release, name: string, lack: string): Promise<void> {
     const { onLine, signal } = this.#options;
     if (this.#chosen === undefined) {
       onLine(`Building the node image ${name}. This happens once.`);
       return buildNodeImage(engine, release, name, this.#options);
     }
-    const before = await lackOf(engine, name);
     await engine.runWithProgress(['pull', '--', name], { onLine, signal }).catch(({ message }: Error) => {
       throw new UsageError(
-        `The node image ${name} ${before}, and could not be pulled: ${message}. Check its name and the network, or pass --node-image= to build one.`,
+        `The node image ${name} ${lack}, and could not be pulled: ${message}. Check its name and the network, or pass --node-image= to build one.`,
       );
     });
     const after = await lackOf(engine, name);

@@ -9,12 +9,6 @@ import type { ControllerClient } from '../runtime/client.ts';
 import { STALL_MS } from '../runtime/step-pool.ts';
 import { attemptAll, PARALLEL_WRITES, type Rejected } from '../runtime/write.ts';
 
-/** Waits for all of a run's independent parts, and then throws the first error. The parts must not pause. */
-export async function together<T extends readonly unknown[]>(...parts: T): Promise<{ [K in keyof T]: Awaited<T[K]> }> {
-  await Promise.allSettled(parts);
-  return Promise.all(parts);
-}
-
 export interface SlowStart {
   /** It stops after the batch that brings the rejections above this. */
   tolerated?: number | undefined;

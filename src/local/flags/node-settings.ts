@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { posix, resolve } from 'node:path';
-import { pemBlocks } from '../../util/pem.ts';
+import { pemCertificates } from '../../util/pem.ts';
 import { readGiven } from '../files/files.ts';
 import { UsageError } from '../usage.ts';
 import { reject, type ValueType } from './values.ts';
@@ -54,9 +54,9 @@ export function parseRegistry(text: string): { name: string; url: string } {
 }
 
 function certificatesIn(path: string): string[] {
-  const blocks = pemBlocks(readGiven('CA file', path)).filter(({ label }) => label === 'CERTIFICATE');
+  const blocks = pemCertificates(readGiven('CA file', path));
   if (blocks.length === 0) throw new UsageError(`The CA file ${path} has no certificate in PEM format.`);
-  return blocks.map(({ text }, index) => {
+  return blocks.map((text, index) => {
     try {
       return new X509Certificate(text).toString();
     } catch {

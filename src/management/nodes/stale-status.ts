@@ -1,14 +1,11 @@
 /** A Node keeps the status of its last container, so it would be Ready long before its next one is. */
+import { isReady } from '../../apiserver/resources/controlled.ts';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import { at, objects } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { CONTAINER_NODE_LABEL } from '../../machinery/meta/container-nodes.ts';
 import { publishedTenant } from '../lifecycle/objects.ts';
 import { callTenant } from '../tenant-api.ts';
-
-const isReady = (node: KubeObject): boolean =>
-  objects(at(node, 'status', 'conditions')).some(({ type, status }) => type === 'Ready' && status === 'True');
 
 /** For a cluster whose nodes are all about to start. The node lifecycle controller would say the same a minute later. */
 export async function markNodesStopped(deployment: Deployment, cluster: ClusterObject): Promise<void> {

@@ -12,6 +12,7 @@ import { at, int } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import { together } from '../../../util/together.ts';
 import { type ControllerClient, core, type Handler } from '../../runtime/client.ts';
 import { backOff } from '../../runtime/events.ts';
 import { againIn } from '../../runtime/outcome.ts';
@@ -19,7 +20,6 @@ import { readView } from '../../runtime/views.ts';
 import { tryWrite, writeAll } from '../../runtime/write.ts';
 import { apps, claim } from '../adoption.ts';
 import { BURST, burstOf, createPods, deletePods, pods, slimPod, untilAvailable } from '../pods.ts';
-import { together } from '../writes.ts';
 import {
   COMPONENT,
   forgetTroubles,

@@ -1,13 +1,14 @@
 /** Carries out the steps of a StatefulSet, with upstream's events. */
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { together } from '../../../util/together.ts';
 import { ApiError } from '../../runtime/api-error.ts';
 import { type ControllerClient, pathTo } from '../../runtime/client.ts';
 import { pathOf, unlessMissing } from '../../runtime/connection.ts';
 import { backOff, type EventText, inform, warn } from '../../runtime/events.ts';
 import { attemptAll } from '../../runtime/write.ts';
 import { burstOf, EVENTS_PER_RUN, pods } from '../pods.ts';
-import { confirmSpec, specGuard, together } from '../writes.ts';
+import { confirmSpec, specGuard } from '../writes.ts';
 import {
   claims,
   claimTemplates,
