@@ -76,6 +76,8 @@ test.for([
     kubectl wait --for=condition=Ready --timeout=10m pod/web`);
     const inTeam = (command: string) => place.run(`kubectl --kubeconfig team ${command}`).catch(String);
     await expect.poll(() => inTeam('exec web -- cat /sys/fs/cgroup/memory.max')).toBe(`${64 << 20}\n`);
+    const { machineID, systemUUID } = JSON.parse(await inTeam('get node gunwale-1 -o json')).status.nodeInfo;
+    expect(systemUUID.replaceAll('-', '')).toBe(machineID);
     await expect.poll(() => inTeam('logs web')).toBe('started\n');
     await expect.poll(() => inTeam('exec web -- wget -qO- http://web/page')).toBe('stored\n');
 

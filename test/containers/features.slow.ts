@@ -205,6 +205,15 @@ test('a node runs pods without overlays or /dev/kmsg, and on a network with smal
   expect(await inNode('iptables', '-t', 'mangle', '-S', 'FORWARD')).toContain('--clamp-mss-to-pmtu');
 });
 
+test("a node names the addresses that its cluster shares with the engine's network", async () => {
+  // The first is the DNS address of a default cluster, here and around many CI jobs.
+  const place = new Workplace({ TEST_RUN_ARGS: '--dns=10.0.0.10' });
+  const server = await place.serve(`${START} --nodes 1 --cluster-cidr=10.88.0.0/16 --node-cidr-mask-size=16`);
+  await server.printed("the engine's DNS server 10.0.0.10 is also the cluster's");
+  await server.printed('the pod range 10.88.0.0/16 contains 10.88.');
+  expect(await podman('exec', await nodeContainer(), 'cat', '/run/gunwale/agent/Corefile')).not.toContain('forward');
+});
+
 test('writing a NetworkPolicy warns where nothing enforces it', async () => {
   const Dockerfile = `FROM ${imageWith(RELEASE)}\nRUN ln -sf /bin/false /usr/sbin/nft\n`;
   await podman('build', '--tag=localhost/no-queues', temporaryFolder({ Dockerfile }));

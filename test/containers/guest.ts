@@ -64,6 +64,7 @@ const KERNEL_ARGUMENTS =
 export const guestCommand = (engine: string, account: string, kubeconfig: string): string[] => [
   // With two emulated processors, the kernel can panic while it patches its own code.
   ...['qemu-system-x86_64', '-accel', 'tcg', '-cpu', 'max', '-smp', '1', '-m', '4G', '-nographic', '-no-reboot'],
+  ...['-uuid', '11111111-2222-3333-4444-555555555555'],
   ...['-kernel', join(FOLDER, 'kernel')],
   ...['-append', `${KERNEL_ARGUMENTS} ENGINE=${engine} ACCOUNT=${account} NODE_IMAGE=${IMAGE}`],
   ...[

@@ -32,7 +32,7 @@ import { type HostRequest, type NodeConfiguration, type NodeRequest, READY_LINE,
 import { Relay } from './relay.ts';
 import { preparePeerChain } from './routes.ts';
 import { stopPods } from './shutdown.ts';
-import { configureContainerd, linkDevices, prepareNetwork } from './surroundings.ts';
+import { configureContainerd, linkDevices, prepareNetwork, setSystemUuid } from './surroundings.ts';
 
 const PAUSE_ARCHIVE = '/usr/local/lib/gunwale/pause.tar';
 /** Beyond the limit of a stop: a container gets 2 s even then, and containerd may hang. */
@@ -112,7 +112,12 @@ class ContainerNode {
     writeFileSync('/etc/machine-id', `${configuration.machineId}\n`);
     mkdirSync(STATIC_POD_FOLDER, { recursive: true });
     linkDevices();
-    await Promise.all([this.#openPorts(), prepareNetwork().then(preparePeerChain), applyHostSettings(configuration)]);
+    await Promise.all([
+      this.#openPorts(),
+      prepareNetwork().then(preparePeerChain),
+      applyHostSettings(configuration),
+      setSystemUuid(configuration.machineId),
+    ]);
     const [controllers, gates] = await Promise.all([
       this.#startControllers(),
       knownGates(configuration.featureGates),

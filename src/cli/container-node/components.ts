@@ -1,11 +1,12 @@
 /** Configures and starts the Kubernetes programs of a node. Each promise rejects if its program keeps failing. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { isIPv4 } from 'node:net';
 import { addToLoopback } from '../agent/address.ts';
+import { upstreamsOf } from './address-clashes.ts';
 import { runCommand, supervise, warn } from './daemons.ts';
 import { memorySettings } from './memory.ts';
 import type { NodeConfiguration } from './protocol.ts';
-import { isInUserNamespace } from './surroundings.ts';
+import { isInUserNamespace, nameServers } from './surroundings.ts';
 
 type Gates = Record<string, boolean>;
 
@@ -14,8 +15,8 @@ export const STATE_FOLDER = '/run/gunwale/agent';
 export const KUBECONFIG = `${STATE_FOLDER}/kubelet.kubeconfig`;
 const KUBELET_OVERRIDES = '/etc/kubernetes/kubelet.conf.d';
 export const STATIC_POD_FOLDER = '/etc/kubernetes/manifests';
-/** A second address of the node's DNS server, which kube-proxy never redirects. */
-export const NODE_DNS_ADDRESS = '169.254.20.10';
+/** A second address of the node's DNS server, which kube-proxy never redirects. An outer cluster may use 169.254.20.10. */
+export const NODE_DNS_ADDRESS = '169.254.71.53';
 /** Beside the kubelet's ports, which pods of the host network avoid. */
 const DNS_READY = '127.0.0.1:10261';
 
@@ -78,7 +79,8 @@ export async function runDns(address: string): Promise<void> {
   // Otherwise kube-proxy rejects the queries of the host network, because the Service has no endpoints.
   const untracked = ['--wait', '-t', 'raw', '-A', 'OUTPUT', '-d', address, '-j', 'NOTRACK'];
   await runCommand(isIPv4(address) ? 'iptables' : 'ip6tables', untracked);
-  const hasResolver = /^nameserver\s/m.test(readFileSync('/etc/resolv.conf', 'utf8'));
+  const { servers, warning } = upstreamsOf(nameServers(), address);
+  if (warning !== undefined) warn(warning);
   const path = `${STATE_FOLDER}/Corefile`;
   writeFileSync(
     path,
@@ -91,7 +93,7 @@ export async function runDns(address: string): Promise<void> {
     pods insecure
     fallthrough in-addr.arpa ip6.arpa
   }
-  ${hasResolver ? 'forward . /etc/resolv.conf' : ''}
+  ${servers.length > 0 ? `forward . ${servers.join(' ')}` : ''}
   loadbalance
 }
 `,

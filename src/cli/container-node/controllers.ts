@@ -1,7 +1,7 @@
 /** The watches of a node, and the work that follows from each. */
 import { isIPv4 } from 'node:net';
 import { UsageError } from '../../local/usage.ts';
-import { at, objects, text } from '../../machinery/api/fields.ts';
+import { at, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import {
   CONTAINER_NODE_LABEL,
@@ -11,6 +11,7 @@ import {
 } from '../../machinery/meta/container-nodes.ts';
 import type { Stream } from '../../protocol/wire/multiplexer.ts';
 import type { Client } from '../shared/client.ts';
+import { podRangeClash } from './address-clashes.ts';
 import { until, warn } from './daemons.ts';
 import { Warnings } from './events.ts';
 import { Follower, serialized } from './follow.ts';
@@ -21,6 +22,7 @@ import type { NodeConfiguration, NodeRequest } from './protocol.ts';
 import { Provisioner } from './provisioner.ts';
 import type { Relay } from './relay.ts';
 import { peerRoutes, Routes } from './routes.ts';
+import { nameServers } from './surroundings.ts';
 
 const COMPONENT = 'gunwale.dev/node';
 const POLICIES = '/apis/networking.k8s.io/v1/networkpolicies';
@@ -56,6 +58,10 @@ export class NodeControllers {
     return this.#pods.objects ?? [];
   }
 
+  get #addresses(): string[] {
+    return objects(at(this.own, 'status', 'addresses')).map(({ address }) => text(address));
+  }
+
   /** Resolves when pods may start: they must not run before the policies that isolate them. */
   async start(enforcement: Enforcement): Promise<void> {
     const { name, featureGates } = this.#configuration;
@@ -75,8 +81,7 @@ export class NodeControllers {
 
   /** A connection to a LoadBalancer Service. */
   visit(stream: Stream, service: string, port: number): void {
-    const addresses = objects(at(this.own, 'status', 'addresses')).map(({ address }) => text(address));
-    const address = addresses.find(isIPv4);
+    const address = this.#addresses.find(isIPv4);
     if (address === undefined) stream.reset('the node is starting');
     else this.#balancers.visit(stream, service, port, address, Boolean(this.#policies.objects?.length));
   }
@@ -85,12 +90,18 @@ export class NodeControllers {
   #followNodes(): void {
     const routes = new Routes();
     const route = serialized('Routing', () => routes.apply(peerRoutes(this.#nodes.objects!, this.#configuration.name)));
+    const servers = nameServers();
     let wasRegistered = false;
+    let clash: string | undefined;
     const onChange = (): void => {
       if (wasRegistered && this.own === undefined)
         this.#keep(Promise.reject(new UsageError('its Node was deleted or replaced')));
       wasRegistered ||= this.own !== undefined;
       route();
+      if (clash !== undefined) return;
+      const ranges = this.#nodes.objects!.flatMap((node) => texts(at(node, 'spec', 'podCIDRs')));
+      clash = podRangeClash(ranges, [...this.#addresses, ...servers]);
+      if (clash !== undefined) warn(clash);
     };
     this.#keep(this.#nodes.run(this.#client, '/api/v1/nodes', onChange, { labelSelector: CONTAINER_NODE_LABEL }));
   }

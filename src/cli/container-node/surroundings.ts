@@ -1,6 +1,7 @@
 /** Sets or derives what a node would otherwise inherit from the machine and the engine. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { UsageError } from '../../local/usage.ts';
+import { nameServersOf } from './address-clashes.ts';
 import { failureOf, runCommand, warn } from './daemons.ts';
 
 /** The image of 0.4.0 lacks it. */
@@ -8,6 +9,7 @@ export const CONTAINERD_OVERRIDES = '/etc/containerd/conf.d';
 const INTERFACE_SETTINGS = '/proc/sys/net/ipv4/conf';
 /** A new network namespace copies these from the machine. Other values than the kernel's 0 can cut pods off. */
 const ARP_AND_ROUTING = ['arp_announce', 'arp_filter', 'arp_ignore', 'rp_filter'];
+const FIRMWARE_UUID = '/sys/class/dmi/id/product_uuid';
 const POD_MTU = 1500;
 const OVERLAY_PROBE = '/var/lib/gunwale-overlay-probe';
 
@@ -15,6 +17,17 @@ const readLine = (path: string): string => readFileSync(path, 'utf8').trim();
 
 /** As with a rootless engine, or an engine in an unprivileged system container. */
 export const isInUserNamespace = (): boolean => !/^0 +0 +4294967295$/.test(readLine('/proc/self/uid_map'));
+
+export const nameServers = (): string[] => nameServersOf(readFileSync('/etc/resolv.conf', 'utf8'));
+
+/** The kubelet reports the firmware's id as `systemUUID`, by which some programs tell nodes apart. */
+export async function setSystemUuid(machineId: string): Promise<void> {
+  if (!existsSync(FIRMWARE_UUID)) return;
+  const path = '/run/system-uuid';
+  writeFileSync(path, `${machineId.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')}\n`);
+  const failure = await failureOf('mount', ['--bind', path, FIRMWARE_UUID]);
+  if (failure !== undefined) warn(`it shares its systemUUID with the machine: ${failure}`);
+}
 
 export async function prepareNetwork(): Promise<void> {
   for (const name of readdirSync(INTERFACE_SETTINGS))
@@ -38,16 +51,16 @@ async function fitPacketSize(): Promise<void> {
 }
 
 /** The kubelet exits without these. An engine passes on the machine's devices, but not the links to them. */
-export function linkDevices(): void {
+export function linkDevices(dev = '/dev', sys = '/sys'): void {
   const link = (target: string, path: string): void => {
     if (existsSync(target) && !existsSync(path)) symlinkSync(target, path);
   };
-  link('/dev/null', '/dev/kmsg');
-  mkdirSync('/dev/mapper', { recursive: true });
+  link(`${dev}/null`, `${dev}/kmsg`);
+  mkdirSync(`${dev}/mapper`, { recursive: true });
   // For Btrfs on LUKS or LVM, it looks up the device of its folder by that name.
-  for (const device of readdirSync('/dev').filter((name) => /^dm-\d+$/.test(name))) {
-    const name = `/sys/block/${device}/dm/name`;
-    if (existsSync(name)) link(`/dev/${device}`, `/dev/mapper/${readLine(name)}`);
+  for (const device of readdirSync(dev).filter((name) => /^dm-\d+$/.test(name))) {
+    const name = `${sys}/block/${device}/dm/name`;
+    if (existsSync(name)) link(`${dev}/${device}`, `${dev}/mapper/${readLine(name)}`);
   }
 }
 

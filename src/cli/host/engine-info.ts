@@ -9,6 +9,7 @@ export interface EngineInfo {
   isPodman: boolean;
   version?: string | undefined;
   os?: string | undefined;
+  kernel?: string | undefined;
   /** As Go names it. */
   architecture?: string | undefined;
   isRootless?: boolean;
@@ -28,6 +29,8 @@ const ARCHITECTURES: ReadonlyMap<string, string> = new Map([
 const CONTROLLERS = ['cpu', 'memory', 'pids'];
 /** The first releases with `--cgroupns`, and with `rm --time`. */
 const OLDEST = { docker: '20.10', podman: '4.0' };
+/** The first with cgroup namespaces. On an older one Docker only warns, and the kubelet would manage the machine's cgroups. */
+const OLDEST_KERNEL = '4.6';
 
 const optional = (value: JsonValue | undefined): string | undefined => text(value) || undefined;
 const positive = (value: JsonValue | undefined): number | undefined => Number(value) || undefined;
@@ -40,6 +43,7 @@ function fromDocker(info: JsonObject): EngineInfo {
     isPodman: info.BuildahVersion !== undefined,
     version: optional(info.ServerVersion),
     os: optional(info.OSType),
+    kernel: optional(info.KernelVersion),
     architecture: ARCHITECTURES.get(text(info.Architecture)) ?? optional(info.Architecture),
     isRootless: options.includes('name=rootless'),
     remapsUsers: options.includes('name=userns'),
@@ -68,6 +72,7 @@ function fromPodman(host: JsonObject, version: JsonValue | undefined): EngineInf
     isPodman: true,
     version: optional(at(version, 'Version')),
     os: optional(host.os),
+    kernel: optional(host.kernel),
     architecture: optional(host.arch),
     isRootless,
     cgroupVersion: positive(text(host.cgroupVersion).slice(1)),
@@ -91,6 +96,9 @@ export function parseEngineInfo(output: string): EngineInfo {
 const DELEGATE =
   'As root, write the lines "[Service]" and "Delegate=cpu cpuset io memory pids" to /etc/systemd/system/user@.service.d/delegate.conf, run "systemctl daemon-reload", and log in again';
 
+const isOlder = (version: string | undefined, oldest: string): boolean =>
+  version !== undefined && version.localeCompare(oldest, 'en', { numeric: true }) < 0;
+
 /** The cause and the remedy, to follow the engine's name. Undefined if it can run nodes. */
 export function obstacleOf(info: EngineInfo): string | undefined {
   const { isPodman, version, os = 'linux', architecture = 'amd64', isRootless, missingControllers = [] } = info;
@@ -98,8 +106,9 @@ export function obstacleOf(info: EngineInfo): string | undefined {
   if (os !== 'linux') return `runs ${os} containers, and a node needs Linux. Switch it to Linux containers.`;
   if (architecture !== 'amd64' && architecture !== 'arm64')
     return `runs on ${architecture}, and nodes run only on amd64 and arm64. Use --simulated-nodes.`;
-  if (version !== undefined && version.localeCompare(oldest, 'en', { numeric: true }) < 0)
-    return `has version ${version}, and nodes need ${oldest} or later. Upgrade it.`;
+  if (isOlder(version, oldest)) return `has version ${version}, and nodes need ${oldest} or later. Upgrade it.`;
+  if (isOlder(info.kernel, OLDEST_KERNEL))
+    return `runs on Linux ${info.kernel}, and nodes need ${OLDEST_KERNEL} or later. Upgrade its machine.`;
   if (isRootless && info.cgroupVersion === 1)
     return 'is rootless on cgroup v1, where a kubelet cannot manage pods. Boot with systemd.unified_cgroup_hierarchy=1, or run the engine as root.';
   if (missingControllers.length === 0) return undefined;

@@ -15,6 +15,10 @@ const REMEDIES: readonly [cause: RegExp, remedy: string][] = [
     /is not delegated/,
     "For a rootless engine, set Delegate=yes for user@.service. Otherwise enable it on the kernel's command line",
   ],
+  [
+    /error adding pid \d+ to cgroups/,
+    'Use cgroup v2. On WSL 2, set kernelCommandLine=cgroup_no_v1=all in .wslconfig, and run "wsl --shutdown"',
+  ],
   [/exec format error/i, 'The image is for another processor. Build it on this engine with "gunwale image build"'],
   [/mounts denied|is not shared from the host|statfs /i, "Share the folders of --node-mount with the engine's VM"],
   [/network bridge not found/i, "Turn the engine's default bridge network on"],

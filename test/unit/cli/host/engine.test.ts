@@ -16,6 +16,7 @@ const DOCKER = {
   OSType: 'linux',
   Architecture: 'x86_64',
   ServerVersion: '28.2.2',
+  KernelVersion: '4.18.0-553.el8_10.x86_64',
   CgroupVersion: '2',
   MemoryLimit: true,
 };
@@ -51,6 +52,8 @@ describe('the engine', () => {
     ['another processor', { ...DOCKER, Architecture: 's390x' }, /runs on s390x/],
     ['an old Docker', { ...DOCKER, ServerVersion: '19.03.15' }, /need 20.10 or later/],
     ['an old Podman', podman({}, '3.4.4'), /need 4.0 or later/],
+    ['an old kernel', { ...DOCKER, KernelVersion: '3.10.0-1160.el7.x86_64' }, /Linux 3.10.0.* need 4.6 or later/],
+    ['Podman on an old kernel', podman({ kernel: '4.4.0' }), /Linux 4.4.0/],
     ['no memory controller', { ...DOCKER, MemoryLimit: false }, /needs: memory\. .*cgroup_enable=memory/],
     ['rootless Docker without systemd', { ...DOCKER, ...ROOTLESS, CgroupDriver: 'none' }, /systemd user session/],
     ['rootless Docker on cgroup v1', { ...DOCKER, ...ROOTLESS, CgroupVersion: '1' }, /unified_cgroup_hierarchy/],
@@ -75,6 +78,7 @@ describe('the engine', () => {
     ['gunwale: kubelet keeps failing: inotify_init: too many open files', 'fs.inotify.max_user_instances'],
     ['gunwale: the cgroup controller cpu is not delegated to it', 'Delegate=yes'],
     ['docker: Error response from daemon: Mounts denied:', "with the engine's VM"],
+    ['docker: unable to start container process: error adding pid 6555 to cgroups', 'cgroup_no_v1=all'],
     ['write /var/lib/containerd: no space left on device', 'docker image prune'],
   ])('that says "%s" gets a remedy', async ([line, remedy]) => {
     engines({ docker: `[ $1 = run ] || exit 0; echo "${line}" >&2; echo "See 'docker run --help'." >&2; exit 125` });
