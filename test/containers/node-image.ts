@@ -19,6 +19,7 @@ import {
   CONTAINERD_PROGRAMS,
   CONTAINERD_VERSION,
   NETWORK_POLICIES,
+  POLICIES_VERSION,
   RUNTIME,
 } from '../node/runtime.ts';
 import { RELEASE } from '../reference/release.ts';
@@ -28,7 +29,7 @@ import { hasImage, MMDEBSTRAP, podman, withPodman } from './podman.ts';
 /** Debian with Node.js, under the name that the manual's example builds on. */
 const BASE = 'docker.io/library/node:24-trixie-slim';
 const COREDNS = 'localhost/test-coredns:1';
-const POLICIES = 'localhost/test-network-policies:1';
+const POLICIES = `localhost/test-network-policies:${POLICIES_VERSION}`;
 /** What the Containerfile downloads, by the start of its arguments' names. */
 const FILES = {
   KUBERNETES: { name: 'kubernetes-node-linux-amd64.tar.gz', bits: 512 },

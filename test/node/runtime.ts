@@ -8,8 +8,7 @@ const argument = (name: string): string => new RegExp(`^ARG ${name}=(.+)$`, 'm')
 
 export const CONTAINERD_VERSION = argument('CONTAINERD_VERSION');
 const RUNC_VERSION = argument('RUNC_VERSION');
-/** The image's own release, 1.1.1, is not served as a module. */
-const POLICIES_VERSION = '1.2.0';
+export const POLICIES_VERSION = /:v([\d.]+)@/.exec(argument('NETWORK_POLICIES'))![1]!;
 
 const CONTAINERD = 'github.com/containerd/containerd/v2';
 const RUNC = 'github.com/opencontainers/runc';
@@ -34,7 +33,8 @@ interface Build {
 async function build(folder: string, { module, version, packages, tags = '', ldflags = '', env }: Build) {
   const cwd = join(folder, 'module');
   mkdirSync(cwd);
-  writeFileSync(join(cwd, 'go.mod'), `module build\n\nrequire ${module} v${version}\n`);
+  // Without a go line, Go reads the go.mod of every version that any dependency has ever named.
+  writeFileSync(join(cwd, 'go.mod'), `module build\n\ngo 1.21\n\nrequire ${module} v${version}\n`);
   const flags = ['-mod=mod', `-tags=${tags}`, `-ldflags=-s -w ${ldflags}`, '-o', `${folder}/bin/`];
   await run(['go', 'build', ...flags, ...packages.map((path) => module + path)], { cwd, env });
   rmSync(cwd, { recursive: true });
@@ -82,8 +82,6 @@ export const buildRuntime = (): Promise<void> =>
 export const buildNetworkPolicies = (): Promise<void> =>
   cached(NETWORK_POLICIES, async (folder) => {
     const packages = ['/cmd/kube-network-policies/standard'];
-    // The module needs a newer Go than Kubernetes does. Go downloads it.
-    const env = { CGO_ENABLED: '0', GOTOOLCHAIN: 'go1.27.3' };
-    await build(folder, { module: POLICIES, version: POLICIES_VERSION, packages, env });
+    await build(folder, { module: POLICIES, version: POLICIES_VERSION, packages, env: { CGO_ENABLED: '0' } });
     renameSync(join(folder, 'bin/standard'), join(folder, 'bin/netpol'));
   });
