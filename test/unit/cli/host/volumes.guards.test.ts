@@ -51,14 +51,16 @@ test('a node whose volume is missing starts only when it is told to start empty'
     new RegExp(`does not have the volume ${VOLUME}.*--node-volumes=empty`),
   );
   expect(calls('run')).toEqual([]);
-  await expect(runtimeOf({ record: await open(folder, 'empty') }).run(nodeOf())).rejects.toThrow();
+  await expect(runtimeOf({ record: await open(folder, 'empty') }).run(nodeOf())).rejects.toThrow(
+    'its container has ended: exit code 0',
+  );
   expect(calls('run')).toEqual([expect.stringContaining(`--volume=${VOLUME}:/var`)]);
 });
 
 test("a node's volume is noted once it has been Ready", async () => {
   engines({ docker: '[ $1 != run ] || echo "The node is ready." >&2' });
   const record = recordOf();
-  await expect(runtimeOf({ record }).run(nodeOf())).rejects.toThrow();
+  await expect(runtimeOf({ record }).run(nodeOf())).rejects.toThrow('its container has ended: The node is ready');
   expect(record.volumes).toEqual(['gunwale-a-uid-1']);
 });
 
