@@ -85,10 +85,14 @@ class PodShutdown {
 
   async #stop({ id, name }: RunningContainer, turn?: Promise<unknown>): Promise<void> {
     const { runtime, warn } = this.#options;
-    // A hook's output is the pod's own, and stays out of the host's log.
-    await this.#runHook(id, name).catch(() => warn(`the preStop hook of container ${name} in ${this.#title} failed.`));
-    await turn;
-    const stop = (): Promise<unknown> => runtime.stop(id, Math.max(MIN_SIGNAL_SECONDS, this.#secondsLeft));
+    const stop = async (): Promise<void> => {
+      // A hook's output is the pod's own, and stays out of the host's log.
+      await this.#runHook(id, name).catch(() =>
+        warn(`the preStop hook of container ${name} in ${this.#title} failed.`),
+      );
+      await turn;
+      await runtime.stop(id, Math.max(MIN_SIGNAL_SECONDS, this.#secondsLeft));
+    };
     await this.#withoutSuccess(id, stop).catch(({ message }: Error) =>
       warn(`stopping container ${name} in ${this.#title} failed: ${message}`),
     );
@@ -108,8 +112,8 @@ class PodShutdown {
   }
 
   /**
-   * A Job's container that exits with 0 at the signal has not done its work. With the record of a running container,
-   * containerd reports it as lost at the next start, as after a reboot.
+   * A Job's container that exits with 0 at its hook or the signal has not done its work. With the record of a running
+   * container, containerd reports it as lost at the next start, as after a reboot.
    */
   async #withoutSuccess(id: string, stop: () => Promise<unknown>): Promise<void> {
     if (this.#spec.restartPolicy === 'Always') return void (await stop());

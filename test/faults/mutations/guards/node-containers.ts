@@ -140,4 +140,11 @@ export const guards: Guard[] = [
     replace: 'true',
     test: `${ADDONS} > writing a NetworkPolicy warns unless the nodes enforce it`,
   },
+  {
+    guard: "a stop's hook completes no Job",
+    file: 'src/cli/container-node/shutdown.ts',
+    find: 'await this.#withoutSuccess(id, stop)',
+    replace: 'await this.#runHook(id, name); await this.#withoutSuccess(id, stop)',
+    test: `${SHUTDOWN} > a Job does not succeed by a hook that ends its container`,
+  },
 ];

@@ -28,6 +28,7 @@ async function stop(spec: Spec, calls: string[] = [], limitSeconds = 60) {
     async exec(id: string, command: readonly string[]) {
       calls.push(`exec ${id} ${command.join(' ')}`);
       if (command[0] === 'false') throw new Error('a password');
+      if (command[0] === 'quit') writeFileSync(record(id), 'exited');
     },
     async stop(id: string, seconds: number) {
       calls.push(`signal ${id} ${seconds}`);
@@ -90,3 +91,8 @@ test.for(['Never', 'OnFailure'])(
     expect((await stop({ restartPolicy, containers: [{ name: 'job' }] })).records).toEqual(['running']);
   },
 );
+
+test('a Job does not succeed by a hook that ends its container', async () => {
+  const containers = [{ name: 'job', lifecycle: { preStop: { exec: { command: ['quit'] } } } }];
+  expect((await stop({ restartPolicy: 'Never', containers })).records).toEqual(['running']);
+});
