@@ -1,4 +1,4 @@
-import { once } from 'node:events';
+import { type EventEmitter, once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
@@ -36,7 +36,7 @@ export async function start(args: string[], launch: typeof startCluster = startC
 }
 
 /** `stopping` is aborted by the first signal, also during the start; `force` by another, or when the parent is gone. */
-function stopRequested(): { stopping: AbortSignal; force: AbortSignal } {
+export function stopRequested(source: EventEmitter = process): { stopping: AbortSignal; force: AbortSignal } {
   const [stopping, force] = [new AbortController(), new AbortController()];
   let firstAt: number | undefined;
   const onSignal = (): void => {
@@ -44,7 +44,10 @@ function stopRequested(): { stopping: AbortSignal; force: AbortSignal } {
     if (performance.now() - firstAt >= SAME_SIGNAL_MS) force.abort();
     stopping.abort();
   };
-  for (const event of [...STOP_SIGNALS, 'disconnect']) process.on(event, onSignal);
-  process.on('disconnect', () => force.abort('SIGKILL'));
+  for (const signal of STOP_SIGNALS) source.on(signal, onSignal);
+  source.on('disconnect', () => {
+    force.abort('SIGKILL');
+    stopping.abort();
+  });
   return { stopping: stopping.signal, force: force.signal };
 }

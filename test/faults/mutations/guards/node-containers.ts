@@ -147,4 +147,11 @@ export const guards: Guard[] = [
     replace: 'await this.#runHook(id, name); await this.#withoutSuccess(id, stop)',
     test: `${SHUTDOWN} > a Job does not succeed by a hook that ends its container`,
   },
+  {
+    guard: "a killed launcher does not cut the pods' stop short",
+    file: 'src/local/commands/start.ts',
+    find: 'const signal of STOP_SIGNALS',
+    replace: "const signal of [...STOP_SIGNALS, 'disconnect']",
+    test: "test/unit/local/stop.guards.test.ts > the launcher's death during a stop is no second Ctrl-C",
+  },
 ];
