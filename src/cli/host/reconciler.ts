@@ -110,6 +110,10 @@ export class NodeHost {
 
   /** Resolves after `signal`, when every node has ended. Nodes keep running while the server cannot be reached. */
   async run(signal: AbortSignal): Promise<void> {
+    // The loop may be waiting for the engine. A node that started meanwhile would remove the last start's container.
+    signal.addEventListener('abort', () => {
+      for (const { stop } of this.#nodes.values()) stop.abort();
+    });
     try {
       for (let failures = 0; !signal.aborted; ) {
         try {

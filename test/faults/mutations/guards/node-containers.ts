@@ -154,4 +154,11 @@ export const guards: Guard[] = [
     replace: "const signal of [...STOP_SIGNALS, 'disconnect']",
     test: "test/unit/local/stop.guards.test.ts > the launcher's death during a stop is no second Ctrl-C",
   },
+  {
+    guard: 'no node starts after its host was told to stop',
+    file: 'src/cli/host/reconciler.ts',
+    find: 'this.#nodes.values()) stop.abort();',
+    replace: 'this.#nodes.values()) void stop;',
+    test: 'test/unit/cli/host/reconciler.test.ts > a stop reaches the nodes while the host waits for its engine',
+  },
 ];

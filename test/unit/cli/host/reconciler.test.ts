@@ -1,6 +1,7 @@
 /** How a host stops nodes, with a runtime whose pods end when the test says so. */
 import { once } from 'node:events';
 import { Readable } from 'node:stream';
+import { setImmediate as tick } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Assignment } from '../../../../src/apiserver/tenants/node-hosts.ts';
 import { NodeHost, type NodeRun } from '../../../../src/cli/host/reconciler.ts';
@@ -14,7 +15,8 @@ const cluster = (name: string, fields: Partial<Assignment> = {}): Assignment => 
   ...fields,
 });
 
-function start() {
+/** `removal`: what the engine takes to remove volumes. */
+function start(removal?: Promise<void>) {
   const [log, stop] = [[] as string[], new AbortController()];
   let clusters: Assignment[] = [];
   const transfer = async (method: string, _: string, { signal }: { signal: AbortSignal }) => {
@@ -33,7 +35,13 @@ function start() {
     id: 'id',
     capacity: 4,
     system: () => client as unknown as Client,
-    runtime: { run, removeVolumes: async (kept) => void log.push(`keep ${[...kept]}`) },
+    runtime: {
+      run,
+      async removeVolumes(kept) {
+        log.push(`keep ${[...kept]}`);
+        if (kept.size > 0) await removal;
+      },
+    },
     isFatal: () => true,
     inform() {},
     warn() {},
@@ -50,7 +58,7 @@ function start() {
     await host.nextSync();
     return log.splice(0).filter((line) => line !== 'keep ');
   };
-  return { host, plan };
+  return { host, plan, log, stop };
 }
 
 test('a node that is stopping holds up only its own successor', async () => {
@@ -66,4 +74,16 @@ test("a deleted cluster's volumes go when its nodes have ended", async () => {
   const { plan } = start();
   await plan(cluster('a'), cluster('b'));
   expect(await plan(cluster('b'))).toEqual(['end a', 'keep b']);
+});
+
+test('a stop reaches the nodes while the host waits for its engine', async () => {
+  const removal = Promise.withResolvers<void>();
+  const { host, plan, log, stop } = start(removal.promise);
+  onTestFinished(() => removal.resolve());
+  void plan(cluster('a'));
+  await expect.poll(() => log).toContain('keep a');
+  stop.abort();
+  host.hurry();
+  await tick();
+  expect(log).toContain('end a');
 });
