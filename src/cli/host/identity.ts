@@ -8,7 +8,7 @@ import type { NodeSettings } from '../../local/flags/node-settings.ts';
 import { ENGINES, type EngineName, HOST_FILE, type VolumeChoice } from '../../local/flags/nodes.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type Engine, findNodeEngine } from './engine.ts';
-import { listVolumes, type VolumeRecord } from './volumes.ts';
+import { clusterOf, listVolumes, type VolumeRecord, volumeName } from './volumes.ts';
 
 const strings = v.optional(v.array(v.string()));
 
@@ -57,6 +57,8 @@ export class HostIdentity implements VolumeRecord {
   #choice: VolumeChoice | undefined;
   /** While it names another folder, the user has yet to say whether this one was moved or copied. */
   #stored: Stored;
+  /** The volumes are those that the engine has, and not those that the nodes of 0.4.0 had. */
+  #isUnchecked = false;
 
   /** Throws UsageError. */
   constructor(given: string, warn: (line: string) => void, choice?: VolumeChoice) {
@@ -92,6 +94,17 @@ export class HostIdentity implements VolumeRecord {
     this.#store({ volumes: [...new Set(names)] });
   }
 
+  /** It only warns, because a cluster without volumes may also be one whose nodes have yet to run. */
+  checkClusters(uids: ReadonlySet<string>): void {
+    if (!this.#isUnchecked) return;
+    this.#isUnchecked = false;
+    const present = new Set(this.volumes.map((name) => clusterOf(this.id, name)));
+    for (const uid of [...uids].filter((one) => !present.has(one)))
+      this.#warn(
+        `Warning: ${this.#stored.engine} does not have the volume ${volumeName(this.id, uid, 1)}, so that cluster's nodes start empty. If they have run before, and another context or user has their data, start again with that one.`,
+      );
+  }
+
   /** Returns the settings of earlier starts, with those that are given in their place. */
   rememberSettings(given: NodeSettings): NodeSettings {
     const entries = Object.entries({ ...this.#stored.settings, ...given }).filter(([, value]) => value?.length);
@@ -113,6 +126,8 @@ export class HostIdentity implements VolumeRecord {
       this.#warn(
         `Warning: the nodes' volumes stay in ${this.#stored.engine}, and those in ${engine.name} do not have their data.`,
       );
+    this.#isUnchecked =
+      this.#stored.volumes === undefined && engine.name === this.#stored.engine && this.#choice !== 'empty';
     if (this.#stored.volumes === undefined || this.#choice === 'empty')
       this.setVolumes(await listVolumes(engine, this.id));
     this.#choice = undefined;
@@ -123,10 +138,15 @@ export class HostIdentity implements VolumeRecord {
   /** The earlier folder is gone, or out of sight on another machine or disk. Only the user knows which. */
   async #resolveMove(engine: Engine): Promise<void> {
     const names = new Set([...this.volumes, ...(await listVolumes(engine, this.id))]);
-    if (names.size === 0) return this.#startEmpty();
-    throw new UsageError(
-      `${this.#folder} was at ${this.#stored.folder}, whose nodes have their data in the volumes ${[...names].join(', ')}. If you have moved it, repeat the command with --node-volumes=adopt. If it is a copy, --node-volumes=empty gives it empty ones.`,
-    );
+    if (names.size > 0)
+      throw new UsageError(
+        `${this.#folder} was at ${this.#stored.folder}, whose nodes have their data in the volumes ${[...names].join(', ')}. If you have moved it, repeat the command with --node-volumes=adopt. If it is a copy, --node-volumes=empty gives it empty ones.`,
+      );
+    if (this.#stored.volumes === undefined)
+      this.#warn(
+        `Warning: ${this.#folder} was at ${this.#stored.folder}, and ${engine.name} has none of that folder's volumes, so its nodes start empty. If another context or user has them, start with that one and --node-volumes=adopt.`,
+      );
+    this.#startEmpty();
   }
 
   #adopt(owner: Owner | undefined): void {

@@ -8,6 +8,8 @@ export interface VolumeRecord {
   readonly id: string;
   readonly volumes: readonly string[];
   setVolumes(names: readonly string[]): void;
+  /** Is given the uids of the host's clusters, once the engine is known. */
+  checkClusters?(uids: ReadonlySet<string>): void;
 }
 
 const prefixOf = (id: string): string => `gunwale-${id}-`;
@@ -18,6 +20,9 @@ export const volumeName = (id: string, clusterUid: string, number: number): stri
 export async function listVolumes(engine: Engine, id: string): Promise<string[]> {
   return (await engine.run(['volume', 'ls', '--quiet'])).filter((name) => name.startsWith(prefixOf(id)));
 }
+
+export const clusterOf = (id: string, volume: string): string =>
+  volume.slice(prefixOf(id).length, volume.lastIndexOf('-'));
 
 /** An engine would create a missing volume without a word. Throws UsageError. */
 export async function requireVolume(engine: Engine, record: VolumeRecord, name: string): Promise<void> {
@@ -32,7 +37,8 @@ export async function requireVolume(engine: Engine, record: VolumeRecord, name: 
 
 /** Removes the volumes of all clusters but these, which are given by uid. */
 export async function removeVolumes(engine: Engine, record: VolumeRecord, kept: ReadonlySet<string>): Promise<void> {
-  const isKept = (name: string): boolean => kept.has(name.slice(prefixOf(record.id).length, name.lastIndexOf('-')));
+  const isKept = (name: string): boolean => kept.has(clusterOf(record.id, name));
+  record.checkClusters?.(kept);
   // First, so that an interruption leaves no record of a volume that is gone.
   record.setVolumes(record.volumes.filter(isKept));
   const stale = (await listVolumes(engine, record.id)).filter((name) => !isKept(name));

@@ -31,8 +31,8 @@ export const guards: Guard[] = [
   {
     guard: "a moved folder waits for the user's choice",
     file: 'src/cli/host/identity.ts',
-    find: 'names.size === 0',
-    replace: 'true',
+    find: 'names.size > 0',
+    replace: 'false',
     test: `${VOLUMES} > a folder from another file system waits for --node-volumes=adopt`,
   },
   {
@@ -160,5 +160,19 @@ export const guards: Guard[] = [
     find: 'this.#nodes.values()) stop.abort();',
     replace: 'this.#nodes.values()) void stop;',
     test: 'test/unit/cli/host/reconciler.test.ts > a stop reaches the nodes while the host waits for its engine',
+  },
+  {
+    guard: 'a volume that was lost under 0.4.0 is named',
+    file: 'src/cli/host/volumes.ts',
+    find: 'record.checkClusters?.(kept);',
+    replace: '',
+    test: `${VOLUMES} > the first start after 0.4.0 names the clusters without a volume`,
+  },
+  {
+    guard: 'a moved folder of 0.4.0 does not start empty in silence',
+    file: 'src/cli/host/identity.ts',
+    find: 'if (this.#stored.volumes === undefined)',
+    replace: 'if (false)',
+    test: `${VOLUMES} > a folder of 0.4.0 that has moved to an engine without its volumes says so, and can still adopt them`,
   },
 ];

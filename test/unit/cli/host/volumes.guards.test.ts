@@ -107,3 +107,29 @@ test('another engine is used only when it is told to start empty', async () => {
   await expect(noted.open(noted.folder, undefined, 'podman')).rejects.toThrow(`in the docker volumes ${VOLUME}`);
   expect((await noted.open(noted.folder, 'empty', 'podman')).volumes).toEqual([]);
 });
+
+test('the first start after 0.4.0 names the clusters without a volume', async () => {
+  engines({ docker: HAS_VOLUME });
+  const { folder, warnings } = usedFolder();
+  const runtime = (choice?: VolumeChoice, path = folder) => {
+    const record = new HostIdentity(path, (line) => warnings.push(line), choice);
+    return runtimeOf({ record, findEngine: () => record.engine(undefined) });
+  };
+  const first = runtime();
+  await first.removeVolumes(new Set(['uid', 'pruned']));
+  await first.removeVolumes(new Set(['uid', 'pruned', 'new']));
+  await runtime().removeVolumes(new Set(['uid', 'new']));
+  await runtime('empty', usedFolder().folder).removeVolumes(new Set(['pruned']));
+  expect(warnings).toEqual([expect.stringContaining(`docker does not have the volume gunwale-${ID}-pruned-1`)]);
+});
+
+test('a folder of 0.4.0 that has moved to an engine without its volumes says so, and can still adopt them', async () => {
+  engines({ docker: '' });
+  const { folder, other, warnings, open } = usedFolder();
+  cpSync(folder, other, { recursive: true });
+  rmSync(folder, { recursive: true });
+  await open(other);
+  expect(warnings).toEqual([expect.stringMatching(/has none of that folder's volumes.*--node-volumes=adopt/)]);
+  engines({ docker: HAS_VOLUME });
+  expect(await open(other, 'adopt')).toMatchObject({ id: ID, volumes: [VOLUME] });
+});
