@@ -67,6 +67,8 @@ export interface ContainerOptions {
   mayHaveVolumes?(): boolean;
   /** Of each node. */
   memoryBytes?: number;
+  /** What a container runs. By default, the built client. */
+  programFile?: string;
   /** The host is stopping. */
   signal?: AbortSignal;
   inform?(line: string): void;
@@ -191,8 +193,8 @@ export class Containers implements NodeRuntime {
     node: NodeRun,
     own: AppliedSettings['configuration'] & Pick<NodeConfiguration, 'machineId' | 'stopSeconds'>,
   ): Promise<Relay<HostRequest>> {
-    const { isLocal, memoryBytes } = this.#options;
-    const program = readFileSync(clientFile);
+    const { isLocal, memoryBytes, programFile = clientFile } = this.#options;
+    const program = readFileSync(programFile);
     stdin.write(`${program.length}\n`);
     stdin.write(program);
     const { server, authority, serverName } = this.#options.target();

@@ -47,6 +47,8 @@ export const runtimeOf = (options: Partial<ContainerOptions> = {}): Containers =
     findEngine: () => findNodeEngine(),
     images: new NodeImages(undefined, { onLine() {} }),
     target: () => ({ server: 'https://127.0.0.1:1' }),
+    // Mutations run in a tree without a build.
+    programFile: import.meta.filename,
     ...options,
   });
 
