@@ -44,6 +44,14 @@ export const containersFull = (): Suite[] => [
   },
   {
     ...oneFile(
+      'containers-upgrade',
+      'Hosts, servers and data folders of 0.4.0 run pods with this release, and keep their data',
+      'upgrade.slow.ts',
+    ),
+    prepare: [node('test/containers/prepare.ts', 'released')],
+  },
+  {
+    ...oneFile(
       'containers-features',
       "Container nodes have load balancers, the host's settings and containerd 2's features, and hold their memory",
       'features.slow.ts',
