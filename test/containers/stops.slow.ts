@@ -41,6 +41,7 @@ test('Ctrl-C runs hooks, signals containers before sidecars, and keeps hostPath 
   const place = new Workplace();
   const server = await place.serve(`${START} --nodes 1`);
   const hook = { lifecycle: { preStop: { exec: { command: ['sh', '-c', 'echo hook >>/data/log'] } } } };
+  const quit = { lifecycle: { preStop: { exec: { command: ['sh', '-c', 'touch /tmp/quit; sleep 5'] } } } };
   const sidecar = {
     name: 'sidecar',
     image: 'busybox:1.37',
@@ -58,6 +59,7 @@ test('Ctrl-C runs hooks, signals containers before sidecars, and keeps hostPath 
       apply(
         podOf('db', saving('saved'), { ...spec, initContainers: [sidecar] }, { ...AT_DATA, ...TRAPPED, ...hook }),
         podOf('job', "trap 'exit 0' TERM; sleep 1d & wait", { ...spec, restartPolicy: 'Never' }),
+        podOf('hooked', 'until [ -e /tmp/quit ]; do sleep 0.1; done', { ...spec, restartPolicy: 'Never' }, quit),
         ...others,
       ) +
       untilReady('--all'),
@@ -75,7 +77,8 @@ test('Ctrl-C runs hooks, signals containers before sidecars, and keeps hostPath 
   await expect.poll(() => logOf(place)).toBe('hook\nsaved\nsidecar\n');
   for (const pod of ['other-0', 'other-1'])
     await expect.poll(() => place.run(`kubectl exec ${pod} -- cat /data/starts`).catch(String)).toBe('start\nstart\n');
-  await expect.poll(() => place.run("kubectl get pod job -o 'jsonpath={.status.phase}'")).toBe('Failed');
+  for (const pod of ['job', 'hooked'])
+    await expect.poll(() => place.run(`kubectl get pod ${pod} -o 'jsonpath={.status.phase}'`)).toBe('Failed');
 });
 
 test('a suspension and a killed host let pods save', async () => {
