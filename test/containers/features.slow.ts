@@ -141,6 +141,34 @@ test("a node has the host's folders, registries, CA and proxy, also after a star
   expect(await inNode('cat /etc/ssl/certs/ca-certificates.crt')).not.toContain('PRIVATE KEY');
 });
 
+test('a read-only mount is read-only in pods that do not ask for that', async () => {
+  const place = new Workplace();
+  for (const folder of ['site/docs', 'site/uploads', 'uploads'])
+    mkdirSync(join(place.folder, folder), { recursive: true });
+  const uploads = '--node-mount=uploads:/srv/site/uploads';
+  const server = await place.serve(`${START} --nodes 1 --node-mount=site:/srv/site:ro ${uploads}`);
+  const volumes = ['/srv/site', '/srv/site/docs', '/srv', '/srv/site/uploads'].map((path, index) => ({
+    name: `v${index}`,
+    hostPath: { path },
+  }));
+  const volumeMounts = [
+    ...volumes.map(({ name }) => ({ name, mountPath: `/${name}` })),
+    { name: 'v0', mountPath: '/part', subPath: 'docs' },
+    { name: 'v2', mountPath: '/through', subPath: 'site/docs' },
+    { name: 'v0', mountPath: '/open', subPath: 'uploads' },
+  ];
+  await place.run(LOAD + apply(podOf('writer', 'sleep 1d', { volumes }, { volumeMounts })) + untilReady('writer'));
+  const script =
+    'for path in v0 v1 v2/site part through v3 v0/uploads open; do if touch /$path/file; then echo $path; fi; done';
+  expect(await place.run(`kubectl exec writer -- sh -c ${shellWord(script)}`)).toBe('v3\nv0/uploads\nopen\n');
+
+  // The records of the first start's containers name the script before runc.
+  await server.stop();
+  await place.serve(`${START} --node-mount=site:/srv/site ${uploads}`);
+  await expect.poll(() => place.run('kubectl exec writer -- touch /v0/file /part/file').catch(String)).toBe('');
+  await place.run('kubectl delete pod writer --grace-period=1 --timeout=1m');
+});
+
 test('LoadBalancer Services share a port on addresses of their own, and say what they do not get', async () => {
   const place = new Workplace();
   const blocker = createServer().listen(8080, '0.0.0.0');

@@ -146,7 +146,7 @@ class ContainerNode {
   }
 
   async #startContainerd(): Promise<void> {
-    const snapshotter = await configureContainerd();
+    const snapshotter = await configureContainerd(this.#configuration.mounts);
     this.#keep(supervise('containerd', []));
     await Promise.all([
       until(() => failureOf('ctr', importArguments(PAUSE_ARCHIVE, snapshotter))),

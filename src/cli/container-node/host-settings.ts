@@ -71,7 +71,7 @@ export async function applyHostSettings({ mounts, registries, authorities }: Nod
   writeRegistries(registries);
   // After the writes above, so that they cannot change the host's files.
   removeMountPoints();
-  for (const [index, path] of mounts.entries()) {
+  for (const [index, { path }] of mounts.entries()) {
     createMountPoint(path, statSync(stagedMount(index)).isDirectory());
     await runCommand('mount', ['--rbind', stagedMount(index), path]);
   }

@@ -5,6 +5,12 @@ export interface Endpoint {
   port: number;
 }
 
+export interface HostMount {
+  /** In the node. */
+  path: string;
+  isReadOnly: boolean;
+}
+
 export interface Registry {
   /** As in an image's name. */
   name: string;
@@ -29,7 +35,7 @@ export interface NodeConfiguration {
   /** How long pods get to end when the node stops without a request of its host. */
   stopSeconds: number;
   /** Where the host's folders belong. The engine mounts them at {@link stagedMount}. */
-  mounts: string[];
+  mounts: HostMount[];
   registries: Registry[];
   /** Further CA certificates, as PEM. */
   authorities: string;

@@ -1,8 +1,19 @@
 /** Sets or derives what a node would otherwise inherit from the machine and the engine. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { UsageError } from '../../local/usage.ts';
 import { nameServersOf } from './address-clashes.ts';
 import { failureOf, runCommand, warn } from './daemons.ts';
+import type { HostMount } from './protocol.ts';
+import { wrapRunc } from './read-only.ts';
 
 /** The image of 0.4.0 lacks it. */
 export const CONTAINERD_OVERRIDES = '/etc/containerd/conf.d';
@@ -75,11 +86,12 @@ async function hasOverlays(): Promise<boolean> {
 }
 
 /** Returns the snapshotter. */
-export async function configureContainerd(): Promise<string> {
+export async function configureContainerd(mounts: readonly HostMount[]): Promise<string> {
   if (!existsSync(CONTAINERD_OVERRIDES)) return 'overlayfs';
   const snapshotter = (await hasOverlays()) ? 'overlayfs' : 'native';
   if (snapshotter === 'native')
     warn("the file system of the engine's volumes has no overlays, so each container takes a full copy of its image.");
+  const runc = wrapRunc(mounts.map((mount) => ({ ...mount, path: realpathSync(mount.path) })));
   const lines = [
     'version = 3',
     '[plugins."io.containerd.cri.v1.images"]',
@@ -87,6 +99,7 @@ export async function configureContainerd(): Promise<string> {
     '[plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]',
     // Each container would take one of the 200 keys that the kernel allows a user.
     `NoNewKeyring = ${isInUserNamespace()}`,
+    ...(runc === undefined ? [] : [`BinaryName = "${runc}"`]),
   ];
   writeFileSync(`${CONTAINERD_OVERRIDES}/00-derived.toml`, `${lines.join('\n')}\n`);
   return snapshotter;

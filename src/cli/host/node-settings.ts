@@ -39,7 +39,7 @@ export function applySettings(settings: NodeSettings): AppliedSettings {
     ],
     writesToHost: mounts.some(({ isReadOnly }) => !isReadOnly),
     configuration: {
-      mounts: mounts.map(({ target }) => target),
+      mounts: mounts.map(({ target, isReadOnly }) => ({ path: target, isReadOnly })),
       registries,
       authorities: readAuthorities(settings['node-ca']),
       forwards: [...forwards.values()],

@@ -175,4 +175,18 @@ export const guards: Guard[] = [
     replace: 'if (false)',
     test: `${VOLUMES} > a folder of 0.4.0 that has moved to an engine without its volumes says so, and can still adopt them`,
   },
+  {
+    guard: "an ordinary pod cannot write to the host's read-only mount",
+    file: 'src/cli/container-node/read-only.ts',
+    find: 'if (isReadOnly(mount.source))',
+    replace: 'if (false)',
+    test: "test/unit/cli/container-node/read-only.guards.test.ts > a pod that does not ask for readOnly gets the host's read-only mount read-only",
+  },
+  {
+    guard: 'a subPath of a read-only mount is read-only',
+    file: 'src/cli/container-node/read-only.ts',
+    find: "source.includes('/volume-subpaths/')",
+    replace: 'false',
+    test: "test/unit/cli/container-node/read-only.guards.test.ts > a pod that does not ask for readOnly gets the host's read-only mount read-only",
+  },
 ];

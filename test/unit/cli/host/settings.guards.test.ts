@@ -62,7 +62,10 @@ test('a node gets the endpoints on loopback that its settings name, and no other
 test('a folder that has gone since is not created again', () => {
   const folder = temporaryFolder({ file: '' });
   const settings = given(`--node-mount=${join(folder, 'file')}:/data/file:ro`);
-  expect(applySettings(settings)).toMatchObject({ writesToHost: false, configuration: { mounts: ['/data/file'] } });
+  expect(applySettings(settings)).toMatchObject({
+    writesToHost: false,
+    configuration: { mounts: [{ path: '/data/file', isReadOnly: true }] },
+  });
   rmSync(join(folder, 'file'));
   expect(() => applySettings(settings)).toThrow('does not exist');
 });
