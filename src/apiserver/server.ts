@@ -68,6 +68,12 @@ export function createServer(env: Bindings, options: ServerOptions): Server {
   const claim = seatClaimer(env, shards());
   const tunnels = new Tunnels(env, config.tenant.uid);
   const outbound = clusterOutbound(env, config, () => options.keyspace(config.tenant.uid as TenantUid));
+  let proxy: IngressProxy | undefined;
+  const edge = async (): Promise<IngressProxy> => {
+    const loaded = proxy ? undefined : await import('./ingress/index.ts');
+    proxy ??= new loaded!.IngressProxy({ ...options, tunnels });
+    return proxy;
+  };
   const deps: AppDeps = {
     ...options,
     members: (_: TenantUid, shard: string) => membersClient(env, shards(), shard),
@@ -79,18 +85,14 @@ export function createServer(env: Bindings, options: ServerOptions): Server {
     now: () => new Date(),
     outbound,
     tunnels,
+    edge,
     documents: documentCache(),
     sources: metricSources(env, config.tenant.uid, shards().placement),
     auditor: auditorOf(env, options, outbound),
   };
   const loopback = lazyApp(() => createLoopbackApp(deps, SERVER_USER));
   const fetch = lazyApp(() => createApp({ ...deps, loopbackFetch: loopback }));
-  let proxy: IngressProxy | undefined;
-  const ingress: Fetch = async (request) => {
-    const loaded = proxy ? undefined : await import('./ingress/index.ts');
-    proxy ??= new loaded!.IngressProxy({ ...options, tunnels });
-    return proxy.serve(request);
-  };
+  const ingress: Fetch = async (request) => (await edge()).serve(request);
   return { config, stored, fetch, loopback, ingress };
 }
 

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { namespaceHashOf } from '../../src/apiserver/config/ingress-names.ts';
 import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, type IngressLinks } from '../../src/machinery/meta/ingress.ts';
+import { INGRESS_PROBES_PATH, type Probes, WEBHOOK_PROBES_PATH } from '../../src/machinery/meta/probes.ts';
 import { buildCommand, gunwale, startAgent } from '../support/agents.ts';
 import { authority } from '../support/authority.ts';
 import {
@@ -161,6 +162,40 @@ test('backend-protocol selects HTTPS', async () => {
     { 'backend-protocol': 'HTTPS' },
   );
   expect(await visitor.page(url)).toBe('200 secure');
+});
+
+test('a probe of an Ingress tells a pod that responds from one that has stopped listening', async () => {
+  const pod = await startPod(resources, shop, { name: 'probed', node: 'one' });
+  const [url] = await createIngress(shop, 'probed', { defaultBackend: backend('probed') });
+  const probe = async () => (await shop.json<Probes>(`${INGRESS_PROBES_PATH}?namespace=default&name=probed`)).probes;
+  expect(await probe()).toEqual([{ service: 'probed', url: new URL(url).href, status: 200 }]);
+  expect(pod.requests.map(({ headers }) => [headers['user-agent'], headers.authorization])).toEqual([
+    ['gunwale-probe', undefined],
+  ]);
+  pod.server.close().closeAllConnections();
+  expect(await probe()).toMatchObject([{ status: 502, message: expect.stringContaining('connection refused') }]);
+});
+
+test('a probe of a webhook verifies its certificate, as a call does', async () => {
+  const [own, other] = [await authority('hooks'), await authority('other')];
+  const server = createServer(await own.issue(['hooks.default.svc']), (_, response) => response.writeHead(400).end());
+  resources.defer(() => server.close().closeAllConnections());
+  await once(server.listen(0, POD_ADDRESS), 'listening');
+  expect((await gunwale(rig, 'node', 'update', 'shop', 'one', '--service-traffic')).code).toBe(0);
+  await Promise.all([createPod(shop, 'hooks', 'one'), createService(shop, 'hooks')]);
+  await createSlice(shop, 'hooks', 'hooks', (server.address() as AddressInfo).port, [endpointOf('hooks')]);
+  const webhooks = Object.entries({ own, other }).map(([name, { certificate }]) => ({
+    name: `${name}.example.com`,
+    clientConfig: { service: { namespace: 'default', name: 'hooks', port: 80 }, caBundle: btoa(certificate) },
+    sideEffects: 'None',
+    admissionReviewVersions: ['v1'],
+  }));
+  const body = { metadata: { name: 'hooks' }, webhooks };
+  await shop.json('/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations', { body });
+  const path = `${WEBHOOK_PROBES_PATH}?kind=ValidatingWebhookConfiguration&name=hooks`;
+  const probe = async (name: string) => (await shop.json<Probes>(`${path}&webhook=${name}.example.com`)).probes;
+  expect(await probe('own')).toEqual([{ service: 'hooks', url: 'https://hooks.default.svc:80/', status: 400 }]);
+  expect(await probe('other')).toMatchObject([{ status: 502, message: expect.stringContaining('x509') }]);
 });
 
 test("redirects stay on the Ingress's names", async () => {

@@ -70,12 +70,14 @@ export class MemoryEdge {
   readonly config: Config;
   readonly app: TestApp;
   readonly #deployment: IsolateDeployment;
+  readonly #proxy: IngressProxy;
 
   private constructor(config: Config, app: TestApp) {
     [this.config, this.app] = [config, app];
     const tunnels = { openForApplications: async () => undefined, fetch: this.#deliver } as unknown as Tunnels;
     const deps = { config, tunnels, metrics: new Metrics(new Date()), keyspace: () => viewOf(app.keyspace) };
     const proxy = new IngressProxy({ ...deps, keep: () => undefined, reporter: undefined, usageReporter: undefined });
+    this.#proxy = proxy;
     this.#deployment = {
       environment: { rootKey: 'set' },
       directory: { lookUpByUid: async (uid: string) => (uid === config.tenant.uid ? { uid } : undefined) },
@@ -98,7 +100,8 @@ export class MemoryEdge {
       serviceAccountSigningKey: { kid: 'test', privateJwk: { d: 'the same in every cluster' } },
       ...overrides,
     } as Config;
-    const edge = new MemoryEdge(config, await testApp([], undefined, {}, { config }));
+    const app = await testApp([], undefined, {}, { config, edge: async () => edge.#proxy });
+    const edge: MemoryEdge = new MemoryEdge(config, app);
     await edge.store(agentKey('one'), { name: 'one', tunnel: uid });
     await edge.store(credentialKey('agent'), { id: 'agent', node: 'one', expiresAt: '2999-01-01T00:00:00Z' });
     await edge.namespace('default');

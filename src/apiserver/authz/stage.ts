@@ -1,6 +1,7 @@
 import { type KeyspaceView, unauthenticatedBudget, wrap } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
 import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, INGRESS_STATE_PATH } from '../../machinery/meta/ingress.ts';
+import { INGRESS_PROBES_PATH, WEBHOOK_PROBES_PATH, WEBHOOKS_PATH } from '../../machinery/meta/probes.ts';
 import { forbiddenPath } from '../../machinery/status/status.ts';
 import { isHostPath } from '../../protocol/services/node-host.ts';
 import { isAgentPath } from '../../protocol/services/tunnel.ts';
@@ -20,6 +21,14 @@ import { authorizerChain } from './chain.ts';
 import { authorizeClusterRequest, isClusterRequest } from './cluster-owner.ts';
 import { requireAllowed } from './index.ts';
 import { nodeOf } from './node.ts';
+
+const AUTHORIZED_BY_HANDLER: ReadonlySet<string> = new Set([
+  INGRESS_LINKS_PATH,
+  INGRESS_NAMES_PATH,
+  INGRESS_PROBES_PATH,
+  WEBHOOKS_PATH,
+  WEBHOOK_PROBES_PATH,
+]);
 
 /** A token is made from several objects, and a node's get is authorized from its pods. */
 const readsInSteps = ({ verb, resource, subresource }: RequestInfo, user: UserInfo): boolean =>
@@ -96,8 +105,8 @@ export const authorization: Filter<{ deployment?: Deployment }> =
       told({ decision: 'allow', reason: 'any user may ask where it has roles' });
       return next();
     }
-    if ((info.route === INGRESS_LINKS_PATH || info.route === INGRESS_NAMES_PATH) && user.name !== ANONYMOUS) {
-      told({ decision: 'allow', reason: 'the handler authorizes it, by the namespace that it names' });
+    if (AUTHORIZED_BY_HANDLER.has(info.route) && user.name !== ANONYMOUS) {
+      told({ decision: 'allow', reason: 'the handler authorizes it, by the objects that it concerns' });
       return next();
     }
     const authorize = deployment !== undefined && isClusterRequest(info) ? authorizeClusterRequest : requireAllowed;

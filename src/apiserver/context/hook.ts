@@ -1,6 +1,7 @@
 import type { ClientConfig } from '../../machinery/api/client-config.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { stringifyJson } from '../../machinery/codec/json/json.ts';
+import type { Probe } from '../../machinery/meta/probes.ts';
 import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';
@@ -49,6 +50,37 @@ export async function callHook(
   return answerTo(review, response, body);
 }
 
+/**
+ * Connects as {@link callHook} does, but sends a GET without a body, which servers reject before their handlers run.
+ * Undefined if the hook is simulated.
+ */
+export async function probeHook(
+  ctx: RequestContext,
+  client: ClientConfig,
+  userAgent: string,
+  timeoutSeconds: number,
+  credentials?: Shown,
+): Promise<Omit<Probe, 'service'> | undefined> {
+  const url = withCleanPath(baseOf(client));
+  try {
+    const { body: _none, ...call } = await requestTo(ctx, client, '', timeoutSeconds);
+    const plain = { ...call, url, method: 'GET', headers: { 'user-agent': userAgent } };
+    const request = credentials === undefined ? plain : withCredentials(plain, credentials);
+    const { status, body } = await ctx.outbound({ ...request, timeoutMilliseconds: timeoutSeconds * 1000 });
+    body?.cancel().catch(() => undefined);
+    return { url, status };
+  } catch (error) {
+    if (error instanceof SimulatedHookError) return undefined;
+    if (error instanceof HookError) return { url, status: 502, message: error.message.replace(/^Post "[^"]*": /, '') };
+    if (!(error instanceof OutboundError)) throw error;
+    if (error.isTimeout) return { url, status: 504, message: `no response within ${timeoutSeconds} s` };
+    return { url, status: 502, message: error.reason };
+  }
+}
+
+const baseOf = ({ service, url }: ClientConfig): string =>
+  service ? `https://${service.name}.${service.namespace}.svc:${service.port}/${service.path}` : url;
+
 /** What a hook is shown, and how else it is known than by its URL. */
 type Shown = Credentials & Partial<Pick<Connection, 'insecure' | 'serverName'>>;
 
@@ -71,8 +103,7 @@ async function requestTo(
 ): Promise<OutboundRequest> {
   if (ctx.config.offline) throw new SimulatedHookError(OFFLINE);
   const { service } = client;
-  const name = service && `${service.name}.${service.namespace}.svc`;
-  const base = service ? `https://${name}:${service.port}/${service.path}` : client.url;
+  const base = baseOf(client);
   const request: OutboundRequest = {
     url: `${withCleanPath(base)}?timeout=${timeoutSeconds}s`,
     method: 'POST',

@@ -1,7 +1,8 @@
 /** The annotations of ingress-nginx that the edge honors, with the meaning that its manual gives them. */
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { ownValue } from '../../util/own.ts';
-import { spend } from '../../util/work-meter.ts';
+import { userRegex } from '../../util/user-regex.ts';
+import { contained, spend } from '../../util/work-meter.ts';
 import { isApplicationCookie } from './cookies.ts';
 import { addUnhonored, isForController, NGINX, SERVE_UNPROTECTED, trimmed, type Unhonored } from './protections.ts';
 import { MAX_TARGET_LENGTH } from './target.ts';
@@ -17,6 +18,17 @@ const CHARACTER_STEPS = 50;
 /** A `rewrite-target` to which the visitor is sent, instead of the request to a pod. */
 export const REDIRECTING_TARGET: RegExp = /^(?:https?|\$scheme):\/\//;
 
+/** Which requests a canary takes from the Ingress that has its path. */
+export interface Canary {
+  /** The share of the requests that neither the header nor the cookie decides, from 0 to 1. */
+  weight: number;
+  /** In lower case. */
+  header: string | undefined;
+  headerValue: string | undefined;
+  headerPattern: string | undefined;
+  cookie: string | undefined;
+}
+
 export interface Options {
   usesRegex: boolean;
   rewriteTarget: string | undefined;
@@ -31,6 +43,7 @@ export interface Options {
   /** Requests for which this template gives the same text go to the same pod. */
   hashBy: string | undefined;
   servesUnprotected: boolean;
+  canary: Canary | undefined;
 }
 
 /** Returns what is wrong with a value. */
@@ -59,6 +72,7 @@ const TRUE = /^(?:1|t|true)$/i;
 const FALSE = /^(?:0|f|false)$/i;
 const isBoolean = matching(/^(?:[01tf]|true|false)$/i, '"true" or "false"');
 const isSeconds = matching(/^\d{1,9}$/, 'a number of seconds');
+const isCount = matching(/^\d{1,9}$/, 'a whole number');
 const isPath = matching(/^\/[\x21-\x3a\x3c-\x7e]*$/, 'a path');
 const isStatus = matching(/^30[0-8]$/, 'a status from 300 to 308');
 const isLocation = template(/^(?:\/|https?:\/\/|\$)/, 'a URL or a path');
@@ -199,6 +213,25 @@ function schemeOf(reader: Reader, { metadata }: KubeObject): Options['scheme'] {
   return protocol === 'http' ? 'http' : undefined;
 }
 
+const isPattern: Check = (value) =>
+  contained(
+    () => (typeof userRegex(value) === 'string' ? 'it must be a regular expression in RE2 syntax' : undefined),
+    () => 'it is too large',
+  );
+
+function canaryOf(reader: Reader): Canary | undefined {
+  if (!reader.isOn('canary')) return undefined;
+  const [weight = 0, total = 0] = ['weight', 'weight-total'].map((one) =>
+    Number(reader.read(`canary-${one}`, isCount) ?? 0),
+  );
+  const header = reader.read('canary-by-header', matching(/^[\w-]+$/, 'the name of a header'))?.toLowerCase();
+  const headerValue = header && reader.read('canary-by-header-value', () => undefined);
+  const headerPattern = header && !headerValue ? reader.read('canary-by-header-pattern', isPattern) : undefined;
+  const cookie = reader.read('canary-by-cookie', isCookieName);
+  // ingress-nginx takes no total below 100.
+  return { weight: Math.min(1, weight / Math.max(100, total)), header, headerValue, headerPattern, cookie };
+}
+
 /** A canary gets the protections of the Ingress that has its path, and a minion those of its master. */
 export function roleOf({ metadata: { annotations = {} } }: KubeObject): 'canary' | 'master' | 'minion' | undefined {
   const isCanary = ([key, value]: [string, string]): boolean =>
@@ -221,6 +254,7 @@ export function readAnnotations(ingress: KubeObject): Unhonored & { options: Opt
     affinityCookie: affinityCookieOf(reader),
     hashBy: reader.readTemplate('upstream-hash-by', template(ANY, 'text without spaces')),
     servesUnprotected: reader.isOn(SERVE_UNPROTECTED),
+    canary: canaryOf(reader),
   };
   reader.reportRest();
   return { ...reader.found, options };

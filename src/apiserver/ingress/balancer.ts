@@ -9,7 +9,7 @@ import type { NodeAgent } from '../policy/node-agents.ts';
 import { isGlobalUnicast } from '../proxy/target.ts';
 import type { Affinity } from './affinity.ts';
 import { DeliveryError, mayReconnect, nodeUnreachable, wasUnreachable } from './delivery.ts';
-import { endpointsOf, noReadyPod, Page } from './page.ts';
+import { endpointsOf, noReadyPod, Page, SimulatedPage } from './page.ts';
 import { podOf } from './pods.ts';
 import type { NamespaceRoutes, Routes } from './routes.ts';
 import type { Backend, Endpoint } from './services.ts';
@@ -46,7 +46,7 @@ export interface Delivered {
 }
 
 const simulated = ({ service }: Backend): Page =>
-  new Page(503, `The pods of the Service "${service}" are simulated: no container runs in them.`);
+  new SimulatedPage(503, `The pods of the Service "${service}" are simulated: no container runs in them.`);
 
 const undeclaredPort = ({ service }: Backend, { port }: Endpoint): Page =>
   new Page(

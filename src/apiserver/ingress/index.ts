@@ -1,12 +1,15 @@
 /** Serves a visitor's request for one of a cluster's Ingresses. It passes none of the API's stages. See docs/ingress.md. */
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
-import { labelBelow } from '../../machinery/meta/ingress.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { labelBelow, ruleHostsOf } from '../../machinery/meta/ingress.ts';
+import type { Probe } from '../../machinery/meta/probes.ts';
 import { isIdempotent } from '../../protocol/services/tunnel.ts';
 import { sum } from '../../util/counts.ts';
 import { spend } from '../../util/work-meter.ts';
 import type { Config } from '../config/index.ts';
-import { servedDomain } from '../config/ingress-names.ts';
+import { servedDomain, servedLabelOf } from '../config/ingress-names.ts';
+import { originalUidOf } from '../config/original-uid.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Reporters } from '../metrics/reporters.ts';
 import type { Tunnels } from '../nodes/tunnel.ts';
@@ -20,9 +23,10 @@ import { ANONYMOUS_HEADER, dropForeignCookies } from './headers.ts';
 import { openLink, requireLink, type Visit } from './links.ts';
 import { overloaded, Page, unknownHost } from './page.ts';
 import { newPatternMeter } from './patterns.ts';
-import type { Route } from './plan.ts';
+import { type Route, serviceNamesOf } from './plan.ts';
 import { podRequestOf } from './pod-request.ts';
 import { answerPreflight, markPrivate, requireWelcomeSender, revealOrigin } from './private.ts';
+import { type Example, examplesOf, probeOf } from './probes.ts';
 import { SERVE_UNPROTECTED } from './protections.ts';
 import { RateLimit } from './rate-limit.ts';
 import {
@@ -153,6 +157,47 @@ export class IngressProxy {
     return response;
   }
 
+  /** Visits each backend of an Ingress of the edge's class. The caller's access to it takes the place of a link. */
+  async probe(ingress: KubeObject, signal: AbortSignal): Promise<Probe[]> {
+    const { config, keyspace } = this.#deps;
+    const domain = servedDomain(config);
+    if (domain === undefined) return [];
+    const visit = async (label: string, request: ClientRequest): Promise<Response> => {
+      const bundle = await policyFor(this.#uid, keyspace(this.#uid));
+      const admitted = this.#admitted(request, new URL(request.url), bundle, await this.#routes.find(label));
+      return this.#respond(admitted, request.url.length);
+    };
+    try {
+      const examples = await this.#examples(ingress, domain);
+      const probes = examples.map((one) => probeOf(one, signal, (request) => visit(one.label, request)));
+      return (await Promise.all(probes)).flat();
+    } catch (error) {
+      if (!(error instanceof Page)) throw error;
+      // Every visit gets this page.
+      const url = `https://${servedLabelOf(originalUidOf(config), ingress, ruleHostsOf(ingress)[0]!)}.${domain}/`;
+      const [service] = serviceNamesOf(ingress);
+      return service ? [{ service, url, status: error.status, message: error.message }] : [];
+    }
+  }
+
+  async #examples({ metadata: { namespace, name } }: KubeObject, domain: string): Promise<Example[]> {
+    const routes = await this.#routes.of(namespace!, 'fresh');
+    if (routes.refusal !== undefined) throw routes.refusal;
+    const budget = new Budget(this.#deps.config, `ingress/${namespace}/${name}`);
+    budget.requireNoDebt();
+    const examples: Example[] = [];
+    const collect = (): void => {
+      for (const example of examplesOf(routes, name!, domain)) examples.push(example);
+    };
+    try {
+      budget.compute(newPatternMeter(), collect, tooCostly);
+    } catch (error) {
+      // A visit matches only one path, so it can succeed where this search has run out.
+      if (!(error instanceof Page) || examples.length === 0) throw error;
+    }
+    return examples;
+  }
+
   /** Finds the Ingress and checks the visitor's access. The edge responds by itself to links and private preflights. */
   async #receive(request: ClientRequest, url: URL, label: string): Promise<Admitted | Response> {
     const { config, keyspace } = this.#deps;
@@ -168,10 +213,13 @@ export class IngressProxy {
     if (own !== undefined) return own;
     if (isPrivate) await requireLink(visit);
     if (isPrivate) await requireWelcomeSender(visit);
-    const found = await find();
+    return this.#admitted(request, url, bundle, await find());
+  }
+
+  #admitted(request: ClientRequest, url: URL, bundle: PolicyBundle, found: Found | undefined): Admitted {
     if (found === undefined) throw unknownHost();
     this.#admit(request, found);
-    const budget = new Budget(config, `ingress/${found.routes.namespace}/${found.site.ingress}`);
+    const budget = new Budget(this.#deps.config, `ingress/${found.routes.namespace}/${found.site.ingress}`);
     return { ...found, request, url, bundle, budget };
   }
 

@@ -13,6 +13,8 @@ export class Page extends Error {
   }
 }
 
+export class SimulatedPage extends Page {}
+
 export const unknownHost = (): Page => new Page(404, UNKNOWN_HOST_PAGE);
 
 export const overloaded = (): Page =>

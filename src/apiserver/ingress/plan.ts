@@ -13,7 +13,7 @@ import type { Problem } from '../resources/pod-warnings.ts';
 import { type Options, readAnnotations, roleOf } from './annotations.ts';
 import { hasOperators, meterPatterns, patternOf } from './patterns.ts';
 import { coversHost, SERVE_UNPROTECTED } from './protections.ts';
-import { type Backend, portFor, type Services } from './services.ts';
+import { type Backend, backendKey, portFor, type Services } from './services.ts';
 
 const MAX_PROBLEMS = 16;
 const MAX_SHOWN_LENGTH = 120;
@@ -125,7 +125,7 @@ function literalProblems(routes: readonly Route[]): Problem[] {
 }
 
 function backendProblems(routes: readonly Route[], services: Services): Problem[] {
-  const backends = new Map(routes.map(({ backend }) => [`${backend.service} ${backend.port}`, backend]));
+  const backends = new Map(routes.map(({ backend }) => [backendKey(backend), backend]));
   return [...backends.values()].flatMap((backend) => {
     const found = portFor(services, backend);
     return 'reason' in found ? found : (found.problems ?? []);

@@ -66,6 +66,7 @@ export function senderOf(tunnels: Tunnels, request: ClientRequest, outgoing: Out
     timeoutMilliseconds: HANDSHAKE_MS,
   };
   return (agent, { address, port, scheme }, isRepeat) => {
+    if (signal.aborted) throw new Page(503, 'The request was canceled.');
     const target = { url: `${outgoing.scheme ?? scheme}://${host}${path}`, dial: { host: address, port } };
     const sent = { ...target, insecure: true, method, headers, signal, ...(body && { body }), ...upgrade };
     return deliver(tunnels, agent, sent, { ingress, ...(isRepeat && { isRepeat }) }, contentLength(request.headers));

@@ -24,6 +24,8 @@ export interface Backend {
   port: number | string;
 }
 
+export const backendKey = ({ service, port }: Backend): string => `${service} ${port}`;
+
 export interface Endpoint {
   address: string;
   port: number;

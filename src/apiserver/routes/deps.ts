@@ -6,6 +6,7 @@ import type { FilterDeps } from '../audit/filter.ts';
 import type { Config } from '../config/index.ts';
 import type { Plugin, RequestContext } from '../context/context.ts';
 import type { FlowControl } from '../flowcontrol/index.ts';
+import type { IngressProxy } from '../ingress/index.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Reporters } from '../metrics/reporters.ts';
 import type { MetricSources } from '../metrics/sources.ts';
@@ -44,6 +45,8 @@ export interface AppDeps extends FilterDeps, Reporters {
   documents?: DocumentCache;
   /** Absent where no agent can connect. */
   tunnels?: Tunnels;
+  /** The one that serves visitors, so that probes share their limits. Absent where no agent can connect. */
+  edge?: () => Promise<Pick<IngressProxy, 'probe'>>;
   /** In `system` only. */
   deployment?: Deployment;
   /** Sees the errors of all requests. */

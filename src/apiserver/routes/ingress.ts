@@ -1,6 +1,7 @@
-/** Whether a cluster serves Ingresses, under which names, and the links that open a private one. */
+/** Whether a cluster serves Ingresses, under which names, the links that open a private one, and probes. */
 
 import * as v from 'valibot';
+import type { KubeObject } from '../../machinery/api/object.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import {
   DEFAULT_LINK_SECONDS,
@@ -15,16 +16,19 @@ import {
   ruleHostsOf,
 } from '../../machinery/meta/ingress.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.ts';
+import type { Probes } from '../../machinery/meta/probes.ts';
 import { badRequest, conflict, forbidden, notFound } from '../../machinery/status/status.ts';
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { requireAny } from '../admission/permission.ts';
 import { servedDomain, servedLabelOf, whyNotServed } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
+import type { RequestContext } from '../context/context.ts';
 import { readJson, respondJson } from '../context/json-body.ts';
 import { signLink } from '../ingress/links.ts';
 import { planIngress } from '../ingress/plan.ts';
 import { entryPathsOf } from '../ingress/rules.ts';
 import type { PathHandler } from './deps.ts';
+import { noteOutcome } from './probe-outcomes.ts';
 
 const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
 const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
@@ -45,9 +49,14 @@ const schema = v.strictObject({
 export const serveIngressState: PathHandler = async (_ctx, _policy, { config }) =>
   respondJson({ mode: config.ingress, whyNotServed: whyNotServed(config) } satisfies IngressState);
 
-export const serveIngressNames: PathHandler = async (ctx, _policy, { config }) => {
+/** The Ingress that the query names, which the caller must be allowed to get. `what`: for the error. */
+async function readableIn(
+  ctx: RequestContext,
+  what: string,
+  hosts: string[] = [],
+): Promise<{ namespace: string; name: string }> {
   const query = ctx.url.searchParams;
-  const [namespace, name, hosts] = [query.get('namespace') ?? '', query.get('name') ?? '', query.getAll('host')];
+  const [namespace, name] = [query.get('namespace') ?? '', query.get('name') ?? ''];
   const [fault] = [
     ...dnsLabelErrors(namespace).map((one) => `namespace: ${one}`),
     ...dnsSubdomainErrors(name).map((one) => `name: ${one}`),
@@ -57,8 +66,29 @@ export const serveIngressNames: PathHandler = async (ctx, _policy, { config }) =
   ];
   if (fault !== undefined) throw badRequest(fault);
   await requireAny(ctx, [{ verb: 'get', group: SUBJECT.group, resource: SUBJECT.name, namespace, name }], () =>
-    forbidden(SUBJECT, name, `its names require the verb "get" on "ingresses" in the namespace "${namespace}"`),
+    forbidden(SUBJECT, name, `its ${what} require the verb "get" on "ingresses" in the namespace "${namespace}"`),
   );
+  return { namespace, name };
+}
+
+async function hasEdgeClass(ctx: RequestContext, ingress: KubeObject): Promise<boolean> {
+  const className = ingressClassOf(ingress);
+  return isEdgeClass(className, await lookUp(ctx, classes, '', className));
+}
+
+export const serveIngressProbes: PathHandler = async (ctx, _policy, deps) => {
+  const { namespace, name } = await readableIn(ctx, 'probes');
+  const ingress = await lookUp(ctx, ingresses, namespace, name);
+  if (ingress === undefined) throw notFound(SUBJECT, name);
+  const edge = (await hasEdgeClass(ctx, ingress)) ? await deps.edge?.() : undefined;
+  const probes = (await edge?.probe(ingress, ctx.request.signal)) ?? [];
+  await noteOutcome(ctx, deps, `Ingress/${namespace}/${name}`, probes);
+  return respondJson({ probes } satisfies Probes);
+};
+
+export const serveIngressNames: PathHandler = async (ctx, _policy, { config }) => {
+  const hosts = ctx.url.searchParams.getAll('host');
+  const { namespace, name } = await readableIn(ctx, 'names', hosts);
   const domain = servedDomain(config);
   if (domain === undefined) throw conflict(SUBJECT, name, whyNotServed(config)!);
   const ingress = (await lookUp(ctx, ingresses, namespace, name)) ?? { metadata: { namespace, name } };
@@ -79,9 +109,7 @@ export const serveIngressLinks: PathHandler = async (ctx, policy, { config }) =>
   const ingress = await lookUp(ctx, ingresses, namespace, name);
   if (ingress === undefined) throw notFound(SUBJECT, name);
   if (servedDomain(config) === undefined) throw conflict(SUBJECT, name, whyNotServed(config)!);
-  const className = ingressClassOf(ingress);
-  if (!isEdgeClass(className, await lookUp(ctx, classes, '', className)))
-    throw conflict(SUBJECT, name, `it is not of the class "${INGRESS_CLASS}"`);
+  if (!(await hasEdgeClass(ctx, ingress))) throw conflict(SUBJECT, name, `it is not of the class "${INGRESS_CLASS}"`);
   const { issued } = policy;
   const ends = Math.min(
     ctx.now().getTime() + 1000 * expirationSeconds,

@@ -35,6 +35,7 @@ const lazy =
 const agent = lazy(({ management }) => management.agent());
 const host = lazy(({ management }) => management.host());
 const ingress = lazy(() => import('./ingress.ts'));
+const webhooks = lazy(() => import('./webhooks.ts'));
 const signIn = lazy(({ management }) => management.signIn());
 const serveMetrics: PathHandler = async (...args) => (await import('./metrics.ts')).serveMetrics(...args);
 const serveOverview: PathHandler = async (ctx, _policy, deps) =>
@@ -88,6 +89,9 @@ const ROUTES: Readonly<Record<NonResourceRoute, Route>> = {
   '/gunwale/ingress': { confirm: passively, serve: { GET: ingress('serveIngressState') } },
   '/gunwale/ingress/names': { confirm: byQuorum, serve: { GET: ingress('serveIngressNames') } },
   '/gunwale/ingress/links': { serve: { POST: ingress('serveIngressLinks') } },
+  '/gunwale/ingress/probes': { confirm: byQuorum, serve: { GET: ingress('serveIngressProbes') } },
+  '/gunwale/webhooks': { confirm: byQuorum, serve: { GET: webhooks('serveWebhooks') } },
+  '/gunwale/webhooks/probes': { confirm: byQuorum, serve: { GET: webhooks('serveWebhookProbes') } },
   '/gunwale/console/links': { serve: { POST: signIn('serveLink') } },
   '/gunwale/console/session': { serve: { POST: signIn('serveSignIn'), DELETE: signIn('serveSignOut') } },
   '/gunwale/console/namespaces': { confirm: byQuorum, serve: { GET: serveOwnNamespaces } },

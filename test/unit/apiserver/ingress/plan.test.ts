@@ -73,7 +73,7 @@ test.each<[Given, RegExp]>([
   [{ service: { spec: { sessionAffinityConfig: { clientIP: { timeoutSeconds: 60 } } } } }, /does not expire/],
   [{ annotations: { constructor: 'x' } }, /^UnsupportedAnnotation/],
   [{ annotations: { 'session-cookie-name': 'without-affinity' } }, /^UnsupportedAnnotation/],
-  [{ annotations: { canary: 'true' } }, /traffic is not split/],
+  [{ annotations: { 'ingress.kubernetes.io/canary': 'true' } }, /traffic is not split/],
   [{ annotations: { 'alb.ingress.kubernetes.io/target-type': 'ip' } }, /^UnsupportedAnnotation/],
   [{ annotations: { 'gunwale.dev/serve-unprotect': 'true' } }, /^UnsupportedAnnotation/],
   [{ annotations: { 'use-regex': 'yes' } }, /^InvalidAnnotation: .*"true" or "false"/],
