@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { pathInNamespace } from '../../management/check/read.ts';
 import { type Client, hasStatus } from '../shared/client.ts';
 import { clusterName, managementCommand } from '../shared/management.ts';
-import { outputOption, printJson } from '../shared/output.ts';
+import { type OutputFormat, outputOption, printAs } from '../shared/output.ts';
 import { retry } from '../shared/retry.ts';
 import type { TargetFlags } from '../shared/target.ts';
 import { accessCluster } from './access.ts';
@@ -13,7 +13,7 @@ const OPTIONAL =
   /^\/(?:apis|gunwale\/ingress)$|\/(?:nodes|ingressclasses|services|endpointslices|httproutes|grpcroutes|persistentvolumeclaims|horizontalpodautoscalers)\?/;
 
 interface Flags extends TargetFlags {
-  output?: 'json';
+  output?: OutputFormat;
   namespace?: string;
   urls?: true;
 }
@@ -59,7 +59,7 @@ async function check(name: string, flags: Flags): Promise<void> {
     .finally(() => issued?.revoke().catch(() => {}));
   const { notReady, warnings, ingresses } = report;
   const ready = notReady.length === 0;
-  if (flags.output === 'json') printJson(flags.urls ? { warnings, ingresses } : { ready, ...report });
+  if (flags.output) printAs(flags.output, flags.urls ? { warnings, ingresses } : { ready, ...report });
   else if (flags.urls) {
     process.stderr.write(formatReport({ ...report, ingresses: [] }));
     process.stdout.write(ingresses.map(({ url }) => `${url}\n`).join(''));

@@ -1,9 +1,17 @@
 /** Data goes to stdout, progress to stderr. */
 import { Option } from 'commander';
 import { oneLine } from '../../local/terminal.ts';
+import { stringifyYaml } from '../../machinery/codec/yaml/print.ts';
 import { trim } from '../../util/go-strings.ts';
 
-export const outputOption = (): Option => new Option('-o, --output <format>', 'output format').choices(['json']);
+export type OutputFormat = 'json' | 'yaml';
+
+export interface OutputFlags {
+  output?: OutputFormat;
+}
+
+export const outputOption = (): Option =>
+  new Option('-o, --output <format>', 'output format').choices(['json', 'yaml'] satisfies OutputFormat[]);
 
 /** Prints one line, with the blank lines around it. */
 export function say(line: string): void {
@@ -20,9 +28,13 @@ export function ignoreClosedPipe(): void {
 
 export const withoutFraction = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
 
-export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value, null, 2)}\n`);
+/** As in kubectl, the YAML is made from the JSON, so both hold the same data. */
+export function printAs(format: OutputFormat, value: unknown): void {
+  const json = JSON.stringify(value, null, 2);
+  process.stdout.write(format === 'json' ? `${json}\n` : stringifyYaml(JSON.parse(json)));
 }
+
+export const printJson = (value: unknown): void => printAs('json', value);
 
 /** Aligns the columns. Control characters become spaces, since cells hold other users' text. */
 export function printTable(rows: string[][]): void {
