@@ -16,7 +16,7 @@ import { daysAsHours } from '../util/days.ts';
 import { shellWord } from '../util/shell.ts';
 import type { Client } from './shared/client.ts';
 import { managementCommand, ownerName, systemClient } from './shared/management.ts';
-import { outputOption, printJson, printTable, say } from './shared/output.ts';
+import { type OutputFlags, outputOption, printAs, printTable, say } from './shared/output.ts';
 import type { TargetFlags } from './shared/target.ts';
 
 type SelectFlags = TargetFlags & { owner?: string; default?: boolean; retained?: boolean };
@@ -34,9 +34,9 @@ export function declareQuota(parent: Command): void {
   const quota = parent.command('quota').description("limit each owner's clusters");
   managementCommand(quota, 'list', 'list the quotas')
     .addOption(outputOption())
-    .action(async (flags: TargetFlags & { output?: 'json' }) => {
+    .action(async (flags: TargetFlags & OutputFlags) => {
       const items = await listQuotas(systemClient(flags));
-      if (flags.output === 'json') printJson({ apiVersion: TENANCY_VERSION, kind: 'OwnerQuotaList', items });
+      if (flags.output) printAs(flags.output, { apiVersion: TENANCY_VERSION, kind: 'OwnerQuotaList', items });
       else if (items.length === 0) say('There are no quotas.');
       else printQuotas(items);
     });

@@ -5,7 +5,7 @@ import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import { type Client, hasStatus } from './shared/client.ts';
 import { managementCommand, systemClient } from './shared/management.ts';
-import { outputOption, printJson } from './shared/output.ts';
+import { type OutputFlags, outputOption, printAs } from './shared/output.ts';
 import { clusterUrl, type TargetFlags } from './shared/target.ts';
 
 /** A page waits for its slowest cluster, which may have no quorum. */
@@ -18,10 +18,10 @@ export function declareRollbackCheck(parent: Command): void {
     'list what prevents a rollback to this release of Gunwale, with the remedies; exits with 1 if anything does',
   )
     .addOption(outputOption())
-    .action(async (release: string, flags: TargetFlags & { output?: 'json' }) => {
+    .action(async (release: string, flags: TargetFlags & OutputFlags) => {
       const issues = await readIssues(systemClient(flags, PAGE_MS), release);
       const possible = issues.every(({ severity }) => severity !== 'error');
-      if (flags.output === 'json') printJson({ release, possible, issues });
+      if (flags.output) printAs(flags.output, { release, possible, issues });
       else printIssues(release, possible, issues);
       if (!possible) process.exitCode = 1;
     });

@@ -3,10 +3,10 @@ import type { Command } from 'commander';
 import { type ClusterUsage, USAGE_PATH, type UsageFigures, type UsageList } from '../apiserver/tenants/usage.ts';
 import type { Client } from './shared/client.ts';
 import { managementCommand, ownerName, systemClient } from './shared/management.ts';
-import { outputOption, printJson, printTable, say, withoutFraction } from './shared/output.ts';
+import { type OutputFormat, outputOption, printAs, printTable, say, withoutFraction } from './shared/output.ts';
 import type { TargetFlags } from './shared/target.ts';
 
-type UsageFlags = TargetFlags & { month?: string; owner?: string; output?: 'json' };
+type UsageFlags = TargetFlags & { month?: string; owner?: string; output?: OutputFormat };
 type Sum = UsageFigures & { clusters: number };
 
 export interface UsageSummary {
@@ -25,7 +25,7 @@ export function declareUsage(parent: Command): void {
     .addOption(outputOption())
     .action(async (flags: UsageFlags) => {
       const summary = summarize(await readUsage(systemClient(flags), flags));
-      if (flags.output === 'json') printJson(summary);
+      if (flags.output) printAs(flags.output, summary);
       else if (summary.clusters.length === 0) say(`There is no usage for ${summary.month}.`);
       else printSummary(summary);
     });

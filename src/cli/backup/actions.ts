@@ -8,7 +8,7 @@ import { unseal } from '../../management/backup/protocol.ts';
 import { shellWord } from '../../util/shell.ts';
 import { Client } from '../shared/client.ts';
 import { type ConfirmFlags, confirm } from '../shared/confirm.ts';
-import { printJson, printTable, say } from '../shared/output.ts';
+import { type OutputFlags, printAs, printTable, say } from '../shared/output.ts';
 import { clusterUrl, findTarget } from '../shared/target.ts';
 import { destinationOf, replaceFile, saveSnapshot } from '../snapshot/save.ts';
 import { openSnapshot } from '../snapshot/source.ts';
@@ -101,7 +101,7 @@ export async function writeBackup(
 const openOffline = async (path: string, { data = '.gunwale', keyFile }: BackupFlags): Promise<BackupFile> =>
   BackupFile.open(path, await findRootKeys(data, keyFile));
 
-export async function verify(path: string, flags: BackupFlags & { output?: string }): Promise<void> {
+export async function verify(path: string, flags: BackupFlags & OutputFlags): Promise<void> {
   const backup = await openOffline(path, flags);
   const clusters = (await verifyBackup(backup)).map(({ name, header: { createdAt, revision }, objects }) => ({
     name,
@@ -109,7 +109,7 @@ export async function verify(path: string, flags: BackupFlags & { output?: strin
     revision,
     objects,
   }));
-  if (flags.output === 'json') printJson({ clusters, missing: backup.manifest.missing });
+  if (flags.output) printAs(flags.output, { clusters, missing: backup.manifest.missing });
   else
     printTable([['CLUSTER', 'TIME', 'REVISION', 'OBJECTS'], ...clusters.map((row) => Object.values(row).map(String))]);
   requireComplete(backup.manifest, 'The backup is intact, but incomplete.');

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { withConfirmFlags } from '../shared/confirm.ts';
 import { clusterName, managementCommand } from '../shared/management.ts';
-import { outputOption } from '../shared/output.ts';
+import { type OutputFlags, outputOption } from '../shared/output.ts';
 import type { BackupFlags } from './keys.ts';
 
 const withKeyFile = (command: Command): Command =>
@@ -18,7 +18,7 @@ function declareVerify(parent: Command): void {
   withKeyFile(parent.command('verify <file>').description('check that a backup can be restored, without a server'))
     .option('--data <dir>', 'the data folder that has the root key (.gunwale)')
     .addOption(outputOption())
-    .action(async (file: string, flags: BackupFlags & { output?: string }) =>
+    .action(async (file: string, flags: BackupFlags & OutputFlags) =>
       (await import('./actions.ts')).verify(file, flags),
     );
 }

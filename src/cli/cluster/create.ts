@@ -13,7 +13,7 @@ import { shellWord } from '../../util/shell.ts';
 import { type ImportFlags, withImportFlags } from '../import/flags.ts';
 import type { Client } from '../shared/client.ts';
 import { clusterName, managementCommand, systemClient, writeQuery } from '../shared/management.ts';
-import { outputOption, printJson, say } from '../shared/output.ts';
+import { type OutputFormat, outputOption, printAs, say } from '../shared/output.ts';
 import { retry } from '../shared/retry.ts';
 import { clusterUrl, type TargetFlags } from '../shared/target.ts';
 import { checkedWrite } from '../shared/version-check.ts';
@@ -29,7 +29,7 @@ interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags, ImportFlags {
   from?: string;
   fromSnapshot?: string;
   dryRun?: true | undefined;
-  output?: 'json';
+  output?: OutputFormat;
 }
 
 export function declareCreate(parent: Command): void {
@@ -122,7 +122,7 @@ export function postCluster(
 
 function report(system: Client, cluster: ClusterObject, flags: CreateFlags): void {
   const { name } = cluster.metadata;
-  if (flags.output === 'json') printJson(cluster);
+  if (flags.output) printAs(flags.output, cluster);
   else if (flags.dryRun)
     process.stdout.write(`Dry run: cluster ${name} can be created with Kubernetes ${cluster.spec.version}.\n`);
   else if (!flags.wait) process.stdout.write(`Cluster ${name} is being created.\n`);

@@ -22,10 +22,10 @@ import { isObject } from '../../machinery/api/object.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
 import type { Client } from '../shared/client.ts';
 import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
-import { outputOption, printJson, printTable } from '../shared/output.ts';
+import { type OutputFormat, outputOption, printAs, printTable } from '../shared/output.ts';
 import { clusterUrl, type TargetFlags } from '../shared/target.ts';
 
-type ShowFlags = TargetFlags & { output?: 'json'; selector?: string };
+type ShowFlags = TargetFlags & { output?: OutputFormat; selector?: string };
 type Fields = Record<string, (cluster: ClusterObject) => string | undefined>;
 
 const PAGE_SIZE = '500';
@@ -103,7 +103,7 @@ export function declareList(parent: Command): void {
     .addOption(outputOption())
     .action(async (flags: ShowFlags) => {
       const items = await listWithVersions(systemClient(flags), flags.selector);
-      if (flags.output === 'json') return printJson({ apiVersion: TENANCY_VERSION, kind: 'ClusterList', items });
+      if (flags.output) return printAs(flags.output, { apiVersion: TENANCY_VERSION, kind: 'ClusterList', items });
       const optional = Object.entries(OPTIONAL_COLUMNS).filter(([, read]) => items.some(read));
       const columns = { ...COLUMNS, ...Object.fromEntries(optional) };
       const rows = items.map((cluster) => Object.values(columns).map((read) => read(cluster) ?? '-'));
@@ -117,7 +117,7 @@ export function declareGet(parent: Command): void {
     .action(async (name: string, flags: ShowFlags) => {
       const system = systemClient(flags);
       const cluster = await system.json<ClusterObject>('GET', clusterPath(name));
-      if (flags.output === 'json') return printJson(cluster);
+      if (flags.output) return printAs(flags.output, cluster);
       const fields: Fields = { ...COLUMNS, URL: () => clusterUrl(system.target.server, name), ...DETAILS };
       const rows = Object.entries(fields).map(([label, read]) => [`${label}:`, read(cluster) ?? '']);
       const effective = leaves(cluster.status?.settings ?? {}).map((line, i) => [i === 0 ? 'In effect:' : '', line]);

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
-import { outputOption, printJson } from '../shared/output.ts';
+import { type OutputFlags, outputOption, printAs } from '../shared/output.ts';
 import type { TargetFlags } from '../shared/target.ts';
 import { untilNodesReady, untilSuspended, type WaitFlags, withWaitFlags } from './wait.ts';
 
-type Flags = TargetFlags & WaitFlags & { output?: 'json' };
+type Flags = TargetFlags & WaitFlags & OutputFlags;
 
 function declare(parent: Command, usage: string, summary: string, suspended: boolean): void {
   withWaitFlags(managementCommand(parent, usage, summary))
@@ -18,7 +18,7 @@ function declare(parent: Command, usage: string, summary: string, suspended: boo
       const cluster = flags.wait
         ? await (suspended ? untilSuspended : untilNodesReady)(system, changed, flags)
         : changed;
-      if (flags.output === 'json') return printJson(cluster);
+      if (flags.output) return printAs(flags.output, cluster);
       process.stdout.write(`Cluster ${name} is ${flags.wait ? '' : 'being '}${suspended ? 'suspended' : 'resumed'}.\n`);
     });
 }

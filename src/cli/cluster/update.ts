@@ -7,7 +7,7 @@ import { UsageError } from '../../local/usage.ts';
 import { type Client, hasStatus } from '../shared/client.ts';
 import { type ConfirmFlags, confirm, isInteractive, withYesFlag } from '../shared/confirm.ts';
 import { clusterPath, managementCommand, systemClient, writeQuery } from '../shared/management.ts';
-import { outputOption, printJson } from '../shared/output.ts';
+import { type OutputFormat, outputOption, printAs } from '../shared/output.ts';
 import { retry } from '../shared/retry.ts';
 import { findTarget, type TargetFlags } from '../shared/target.ts';
 import { checkedWrite } from '../shared/version-check.ts';
@@ -18,7 +18,7 @@ import { updateWarnings } from './update-warnings.ts';
 import { untilNodesReady, untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
 interface UpdateFlags extends TargetFlags, WaitFlags, ConfirmFlags {
-  output?: 'json';
+  output?: OutputFormat;
 }
 
 interface Update {
@@ -53,7 +53,7 @@ export function declareUpdate(parent: Command): void {
     const { localData } = findTarget(flags);
     if (name === 'default' && localData !== undefined && !flags.dryRun)
       updateRecord(localData, { kubernetesVersion: versionOf(cluster) });
-    if (flags.output === 'json') printJson(cluster);
+    if (flags.output) printAs(flags.output, cluster);
     else if (hasExpired)
       process.stdout.write(
         flags.dryRun

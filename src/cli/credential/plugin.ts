@@ -6,7 +6,7 @@ import { UsageError } from '../../local/usage.ts';
 import { Client, hasStatus } from '../shared/client.ts';
 import { EXEC_API_VERSION } from '../shared/exec-plugin.ts';
 import { clusterPath } from '../shared/management.ts';
-import { printJson } from '../shared/output.ts';
+import { printAs } from '../shared/output.ts';
 import { clusterAt, clusterUrl } from '../shared/target.ts';
 import { isFresh, renewalTime, type Token } from './cache.ts';
 import type { PluginFlags } from './flags.ts';
@@ -44,7 +44,7 @@ export async function printCredential(flags: PluginFlags): Promise<void> {
     name === 'system'
       ? await systemToken(destination || flags.system ? systemOf(flags, destination) : undefined, identity)
       : await clusterToken(systemOf(flags, destination), name, requestOf(flags, name), identity);
-  printJson({ apiVersion, kind: 'ExecCredential', status: { token, expirationTimestamp: new Date(renewAt) } });
+  printAs('json', { apiVersion, kind: 'ExecCredential', status: { token, expirationTimestamp: new Date(renewAt) } });
 }
 
 /** The commands use one kubeconfig for every cluster of its deployment, and none may receive another's token. */

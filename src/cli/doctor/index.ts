@@ -7,6 +7,7 @@ import { UsageError } from '../../local/usage.ts';
 import { MAX_PROBE_SILENCE_MS } from '../../protocol/edge.ts';
 import { BlockedError } from '../shared/client.ts';
 import { systemClient } from '../shared/management.ts';
+import { type OutputFormat, printAs } from '../shared/output.ts';
 import { findTarget, type TargetFlags } from '../shared/target.ts';
 import { anonymize } from './anonymize.ts';
 import { openSession } from './connect.ts';
@@ -29,7 +30,7 @@ export interface DoctorFlags extends TargetFlags {
   full?: true;
   only?: CheckName[];
   clientCertificates?: true;
-  output?: 'json';
+  output?: OutputFormat;
 }
 
 export const readiness: Check = async ({ client }) => {
@@ -42,14 +43,14 @@ export async function doctor(flags: DoctorFlags): Promise<number> {
   const secrets = new Redactor();
   const results: Result[] = [];
   const clean = (text: string): string =>
-    flags.output === 'json' ? anonymize(secrets.redact(text), secrets.hosts) : secrets.redact(text);
+    flags.output ? anonymize(secrets.redact(text), secrets.hosts) : secrets.redact(text);
   for await (const { detail, assumptions, ...rest } of runChecks(flags, secrets)) {
     const cleaned = assumptions?.map((each) => ({ ...each, observed: clean(each.observed) }));
     const result = { ...rest, detail: clean(detail), ...(cleaned && { assumptions: cleaned }) };
     results.push(result);
-    if (flags.output !== 'json') process.stdout.write(linesOf(result));
+    if (!flags.output) process.stdout.write(linesOf(result));
   }
-  if (flags.output === 'json') process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
+  if (flags.output) printAs(flags.output, results);
   return results.some(({ status }) => status === 'failed') ? 1 : 0;
 }
 

@@ -4,7 +4,7 @@ import type { Revocation } from '../../apiserver/tenants/credentials.ts';
 import type { NodeInfo, NodeList } from '../../apiserver/tenants/nodes.ts';
 import { UsageError } from '../../local/usage.ts';
 import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
-import { outputOption, printJson, printTable, say, withoutFraction } from '../shared/output.ts';
+import { type OutputFlags, outputOption, printAs, printTable, say, withoutFraction } from '../shared/output.ts';
 import type { TargetFlags } from '../shared/target.ts';
 
 const nodePath = (cluster: string, node: string): string =>
@@ -19,9 +19,9 @@ function stateOf({ expiresAt, tunnel }: NodeInfo): string {
 export function declareNodeList(parent: Command): void {
   managementCommand(parent, 'list <cluster>', 'list the nodes that joined through an agent, and their tunnels')
     .addOption(outputOption())
-    .action(async (cluster: string, flags: TargetFlags & { output?: string }) => {
+    .action(async (cluster: string, flags: TargetFlags & OutputFlags) => {
       const list = await systemClient(flags).json<NodeList>('GET', clusterPath(cluster, 'nodes'));
-      if (flags.output === 'json') return printJson(list);
+      if (flags.output) return printAs(flags.output, list);
       if (list.items.length === 0) return say(`No agent has joined ${cluster}: see "gunwale node token ${cluster}".`);
       const rows = list.items.map((node) => [
         node.name,

@@ -5,7 +5,7 @@ import type { Members as Membership } from '../../protocol/groups/members.ts';
 import { Client } from '../shared/client.ts';
 import { type Members, type MembersResponse, membersPath } from '../shared/cluster-api.ts';
 import { systemClient } from '../shared/management.ts';
-import { printJson } from '../shared/output.ts';
+import { type OutputFormat, printAs } from '../shared/output.ts';
 import { clusterUrl, findCluster, findTarget, type TargetFlags } from '../shared/target.ts';
 import { abandon } from './abandon.ts';
 import { RECOVER_TIMEOUT_MS, recover } from './recover.ts';
@@ -16,7 +16,7 @@ const USAGE =
 export interface ReplicasFlags extends TargetFlags {
   cluster?: string;
   shard?: string;
-  output?: 'json';
+  output?: OutputFormat;
   yes?: boolean;
   dryRun?: boolean;
 }
@@ -39,7 +39,7 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
   if (localData === undefined) process.stderr.write(`Using ${connection.server}\n`);
   const send = (method: string, body?: object) =>
     new Client(connection).json<StepResponse>(method, membersPath(shard), body);
-  const print: (listing: Listing) => void = flags.output === 'json' ? printJson : printTable;
+  const print = (listing: Listing): void => (flags.output ? printAs(flags.output, listing) : printTable(listing));
   if (action === 'list') {
     const { members, codeVersion, replicas, shards = [] } = await send('GET');
     for (const { id, fault } of replicas ?? [])
@@ -60,14 +60,14 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
     const client = new Client({ ...operator, server: clusterUrl(operator.server, name) }, RECOVER_TIMEOUT_MS);
     const members = await recover(client, { name, shard, yes: flags.yes, dryRun: flags.dryRun });
     if (members === undefined) return 0;
-    if (flags.output !== 'json') process.stdout.write(`Cluster ${name} is recovered.\n`);
+    if (!flags.output) process.stdout.write(`Cluster ${name} is recovered.\n`);
     print(members);
     return 0;
   }
   for (let last = ''; ; ) {
     const response = await send('POST', { [action]: id });
     if (response.done) {
-      if (action === 'replace' && flags.output !== 'json')
+      if (action === 'replace' && !flags.output)
         process.stdout.write(`Replica ${response.id} has taken the place of ${id}.\n`);
       print(response.members!);
       return 0;

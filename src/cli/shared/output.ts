@@ -34,8 +34,6 @@ export function printAs(format: OutputFormat, value: unknown): void {
   process.stdout.write(format === 'json' ? `${json}\n` : stringifyYaml(JSON.parse(json)));
 }
 
-export const printJson = (value: unknown): void => printAs('json', value);
-
 /** Aligns the columns. Control characters become spaces, since cells hold other users' text. */
 export function printTable(rows: string[][]): void {
   const widths: number[] = [];

@@ -4,7 +4,7 @@ import type { ScheduledSnapshot } from '../../management/snapshots/bucket.ts';
 import { withTimeoutFlag } from '../shared/busy.ts';
 import { type ConfirmFlags, withConfirmFlags } from '../shared/confirm.ts';
 import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
-import { outputOption, printJson, printTable } from '../shared/output.ts';
+import { type OutputFlags, outputOption, printAs, printTable } from '../shared/output.ts';
 import type { TargetFlags } from '../shared/target.ts';
 import type { KeyFlags } from './source.ts';
 
@@ -59,12 +59,12 @@ export function declareRestore(parent: Command): void {
 export function declareSnapshotList(parent: Command): void {
   managementCommand(parent, 'list <name>', "list a cluster's scheduled snapshots")
     .addOption(outputOption())
-    .action(async (name: string, flags: TargetFlags & { output?: string }) => {
+    .action(async (name: string, flags: TargetFlags & OutputFlags) => {
       const list = await systemClient(flags).json<{ items: ScheduledSnapshot[] }>(
         'GET',
         clusterPath(name, 'snapshots'),
       );
-      if (flags.output === 'json') printJson(list);
+      if (flags.output) printAs(flags.output, list);
       else
         printTable([
           ['NAME', 'TIME', 'BYTES'],
@@ -78,9 +78,9 @@ export function declareVerify(parent: Command): void {
     parent.command('verify <file>').description('check that a snapshot file can be restored, without a server'),
   )
     .addOption(outputOption())
-    .action(async (file: string, flags: KeyFlags & { output?: string }) => {
+    .action(async (file: string, flags: KeyFlags & OutputFlags) => {
       const { header, objects } = await (await import('./source.ts')).openSnapshot(file, flags);
-      if (flags.output === 'json') printJson({ ...header, objects });
+      if (flags.output) printAs(flags.output, { ...header, objects });
       else
         printTable([
           ['CLUSTER', 'TIME', 'REVISION', 'OBJECTS', 'VERSION'],
