@@ -82,7 +82,7 @@ export class MeteredConnection implements RunConnection {
 
   readonly now: RunConnection['now'] = () => this.#base.now();
   readonly customResources: RunConnection['customResources'] = () => this.#base.customResources();
-  readonly reportFailing: RunConnection['reportFailing'] = (count) => this.#base.reportFailing(count);
+  readonly reportFailing: RunConnection['reportFailing'] = (summary) => this.#base.reportFailing(summary);
   readonly aggregated: RunConnection['aggregated'] = () => this.#base.aggregated();
   readonly api: RunConnection['api'] = (request) => this.#send(request);
   readonly outbound: RunConnection['outbound'] = (request) =>

@@ -10,6 +10,14 @@ const INGRESS_LINE = /(?<=^|\n)Ingress ([a-z0-9./*() -]{1,600}): (https:\/\/[a-z
 const MAX_URLS = 200;
 const REST = "The step's log has the rest.\n";
 
+function verdictOf(name: string, status: number | null, report: string): string {
+  const hasFailed = report
+    .split('\n')
+    .some((line) => line.startsWith('Not ready: ') && !line.endsWith(', still starting)'));
+  const verdict = status === 0 ? 'has passed the check' : hasFailed ? 'has failed the check' : 'is still starting';
+  return `**Cluster ${name} ${verdict}.**\n`;
+}
+
 function urlsOf(name: string, report: string): string {
   const items = [...report.matchAll(INGRESS_LINE)].map(([, label, url]) => `- \`${label}\`: <${url}>\n`);
   if (items.length === 0) return '';
@@ -28,13 +36,17 @@ function problemsOf(name: string, report: string): string {
 
 /** It never fails the job, and the cleanup follows in any case. */
 export function summarize(folder: string, { name, systemKubeconfig }: Cluster): void {
-  const { stdout, stderr } = runGunwale(folder, 'cluster', 'check', name, `--kubeconfig=${systemKubeconfig}`);
-  if (stderr) log(`The workloads could not be checked.\n${stderr}`);
+  const { status, stdout, stderr } = runGunwale(folder, 'cluster', 'check', name, `--kubeconfig=${systemKubeconfig}`);
+  if (!stdout && status !== 0) log(`The workloads could not be checked.\n${stderr}`);
   if (!stdout) return;
-  log(stdout);
+  log(stdout + stderr);
   const file = process.env.GITHUB_STEP_SUMMARY;
   try {
-    if (file) appendFileSync(file, [urlsOf(name, stdout), problemsOf(name, stdout)].filter(Boolean).join('\n'));
+    if (file)
+      appendFileSync(
+        file,
+        [verdictOf(name, status, stdout), urlsOf(name, stdout), problemsOf(name, stdout)].filter(Boolean).join('\n'),
+      );
   } catch (error) {
     log(`The job summary could not be written: ${(error as Error).message}`);
   }

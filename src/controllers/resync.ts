@@ -68,7 +68,7 @@ export async function resync(cluster: ControllerClient): Promise<Outcome> {
   await cluster.enqueue(startupWork(config));
   if (isSynced(before, config)) return 'done';
   if (before?.ingress !== undefined && now.ingress === undefined) await cluster.enqueue([controllerWork('ingress')]);
-  if (before?.workloads !== undefined && now.workloads === undefined) await cluster.connection.reportFailing(0);
+  if (before?.workloads !== undefined && now.workloads === undefined) await cluster.connection.reportFailing('');
   await catchUp(cluster, loopsBehind(before, now));
   if (now.workloads !== undefined && (before?.workloads !== now.workloads || before.apis !== now.apis))
     await catchUpWorkloads(cluster);

@@ -70,11 +70,11 @@ function reportsOf(tenant: LoopsTenant): Pick<LoopConnection, 'reportHealth' | '
       const { reportLoopHealth } = await import('../management/lifecycle/loop-health.ts');
       return reportLoopHealth(deployment, ref, health);
     },
-    async reportFailing(count) {
+    async reportFailing(summary) {
       const ref = tenant.ref ?? (await tenant.find());
       if (ref === undefined) return;
       const { reportFailingWorkloads } = await import('../management/lifecycle/loop-health.ts');
-      await reportFailingWorkloads(deployment, ref, count);
+      await reportFailingWorkloads(deployment, ref, summary);
     },
   };
 }

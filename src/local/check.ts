@@ -2,33 +2,63 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lineOf } from '../apiserver/resources/pod-warnings.ts';
+import { Clock, labelOf } from '../management/check/findings.ts';
 import { NO_ADDRESS } from '../management/check/ingresses.ts';
+import { NO_BALANCER } from '../management/check/network-warnings.ts';
 import type { Get } from '../management/check/read.ts';
-import { labelOf, type Report, readIngressReport, readReport } from '../management/check/report.ts';
+import {
+  type Entry,
+  type Report,
+  readIngressReport,
+  readReport,
+  SIMULATED,
+  warningsToShow,
+} from '../management/check/report.ts';
 import { oneLine } from './terminal.ts';
 
-const POLL_MS = 250;
-/** How long a report must stay the same: longer if a problem has no cause yet, and so may only be starting. */
+/** The pause grows with the wait. */
+const POLL_MS = { min: 250, max: 2_000 };
+/** How long a report must stay the same: longer if something in it may only be starting. */
 const QUIET_MS = { explained: 1_500, unexplained: 5_000 };
-const MAX_WAIT_MS = 60_000;
+const DEFAULT_WAIT_MS = 60_000;
 
 export type Scope = 'all' | 'ingresses';
 
-const isExplained = ({ notReady, warnings }: Report): boolean =>
-  notReady.every(({ causes }) => causes.length > 0) && warnings.every(({ message }) => message !== NO_ADDRESS.message);
+export interface Patience {
+  namespace?: string;
+  timeoutMs?: number;
+  /** Waits for what is starting, also while nothing changes. */
+  awaitsVerdict?: boolean;
+  /** Called once, when the wait has become noticeable. */
+  onWait?(report: Report): void;
+  /** Once it is aborted, the last report counts. */
+  hurry?: AbortSignal;
+}
 
-/** A command may end before the controllers have caught up with it. Once `hurry` is aborted, the last report counts. */
-export async function settledReport(get: Get, scope: Scope, hurry?: AbortSignal): Promise<Report> {
-  const startedAt = performance.now();
-  for (let [last, changedAt] = ['', startedAt]; ; ) {
-    const readAt = performance.now();
-    const report = await (scope === 'all' ? readReport : readIngressReport)(get);
+const mayBeStarting = ({ notReady, warnings }: Report): boolean =>
+  notReady.some(({ starting }) => starting) ||
+  warnings.some(({ message }) => message === NO_ADDRESS.message || message === NO_BALANCER.message);
+
+/** Nothing has failed, but something still can before the timeout. */
+const isOpen = ({ notReady, waiting }: Report, { next, now }: Clock, leftMs: number): boolean =>
+  notReady.every(({ starting }) => starting) && (notReady.length > 0 || (waiting !== undefined && next - now < leftMs));
+
+/** A command may end before the controllers have caught up with it. */
+export async function settledReport(get: Get, scope: Scope, patience: Patience = {}): Promise<Report> {
+  const { namespace = '', timeoutMs = DEFAULT_WAIT_MS, awaitsVerdict, hurry } = patience;
+  const [startedAt, passed] = [performance.now(), new Map<string, string>()];
+  for (let [last, changedAt, { onWait }] = ['', startedAt, patience]; ; ) {
+    const [readAt, clock] = [performance.now(), new Clock(Date.now())];
+    const report = await (scope === 'all' ? readReport : readIngressReport)(get, { namespace, clock, passed });
     const [text, now] = [formatReport(report), performance.now()];
     if (text !== last) [last, changedAt] = [text, now];
-    const quiet = isExplained(report) ? QUIET_MS.explained : QUIET_MS.unexplained;
-    const isWell = report.notReady.length + report.warnings.length === 0;
-    if (isWell || hurry?.aborted || now - changedAt >= quiet || now - startedAt >= MAX_WAIT_MS) return report;
-    await sleep(Math.max(POLL_MS, now - readAt));
+    const [waitedMs, quiet] = [now - startedAt, mayBeStarting(report) ? QUIET_MS.unexplained : QUIET_MS.explained];
+    const isWell = report.notReady.length + report.warnings.length === 0 && report.waiting === undefined;
+    const goesOn = now - changedAt < quiet || (awaitsVerdict && isOpen(report, clock, timeoutMs - waitedMs));
+    if (isWell || !goesOn || hurry?.aborted || waitedMs >= timeoutMs) return report;
+    if (waitedMs > QUIET_MS.unexplained) onWait = void onWait?.(report);
+    const pause = Math.max(POLL_MS.min, Math.min(POLL_MS.max, waitedMs / 10), now - readAt);
+    await sleep(Math.min(pause, timeoutMs - waitedMs));
   }
 }
 
@@ -36,18 +66,23 @@ export async function settledReport(get: Get, scope: Scope, hurry?: AbortSignal)
 const withoutCommands = (line: string): string =>
   line.replace(/^(\s*):(?=:)/, '$1\\u003a').replaceAll('##[', '##\\u005b');
 
-/** Empty if all is well and no Ingress is served. The action's summary finds the lines of Ingresses by their form. */
-export function formatReport({ notReady, warnings, ingresses }: Report): string {
+const linesOf = (title: string, one: Entry, remark = ''): string[] => [
+  `${title}: ${labelOf(one)} (${one.status}${remark})`,
+  ...one.causes.map((cause) => `  ${cause}`),
+];
+
+/** Empty if all is well on real nodes and no Ingress is served. The action's summary finds some lines by their form. */
+export function formatReport(report: Report): string {
+  const { notReady, waiting = [], ingresses, simulated } = report;
   const lines = [
-    ...notReady.flatMap((one) => [
-      `Not ready: ${labelOf(one)} (${one.status})`,
-      ...one.causes.map((cause) => `  ${cause}`),
-    ]),
-    ...[...Map.groupBy(warnings, labelOf)].flatMap(([label, all]) => [
+    ...notReady.flatMap((one) => linesOf('Not ready', one, one.starting && ', still starting')),
+    ...waiting.flatMap((one) => linesOf('Waiting', one)),
+    ...[...warningsToShow(report)].flatMap(([label, all]) => [
       `Warning: ${label}`,
       ...all.map((one) => `  ${lineOf(one)}`),
     ]),
     ...ingresses.map(({ namespace, name, host, url }) => `Ingress ${namespace}/${name}${host && ` (${host})`}: ${url}`),
+    ...(simulated ? [`Simulated: ${SIMULATED}`] : []),
   ];
   return lines.map((line) => `${withoutCommands(oneLine(line))}\n`).join('');
 }

@@ -25,7 +25,7 @@ export function conditionWith({ status }: KubeObject, type: string, value: strin
 }
 
 /** Why a pod with this spec cannot end, although it is meant to. */
-function neverEnds(spec: JsonValue | undefined): string[] {
+export function neverEnds(spec: JsonValue | undefined): string[] {
   return objects(at(spec, 'containers'))
     .filter(({ restartPolicy }) => restartPolicy === 'Always' && at(spec, 'restartPolicy') !== 'Always')
     .map(
@@ -34,13 +34,13 @@ function neverEnds(spec: JsonValue | undefined): string[] {
     );
 }
 
-function jobShortfall(job: KubeObject, hasUnreadyPod: boolean): string | undefined {
+function jobShortfall(job: KubeObject): string | undefined {
   if (conditionWith(job, 'Failed', 'True') ?? conditionWith(job, 'FailureTarget', 'True')) return 'failed';
   const { suspend, parallelism } = mapOf(job.spec);
   const isDone = conditionWith(job, 'Complete', 'True') ?? conditionWith(job, 'SuccessCriteriaMet', 'True');
   if (isDone || suspend === true || parallelism === 0) return undefined;
   if (neverEnds(at(job, 'spec', 'template', 'spec')).length > 0) return 'cannot complete';
-  return hasUnreadyPod || int(at(job, 'status', 'active')) === 0 ? 'not running' : undefined;
+  return int(at(job, 'status', 'active')) === 0 ? 'not running' : undefined;
 }
 
 /** How many pods a rollout updates without anyone's help. */
@@ -49,9 +49,9 @@ function dueUpdates(kind: string, { paused, updateStrategy }: JsonObject, desire
   return desired - int(at(updateStrategy, 'rollingUpdate', 'partition'));
 }
 
-/** Undefined for a workload that is ready. `hasUnreadyPod` is about the pods that have not finished. */
-export function shortfallOf(kind: string, workload: KubeObject, hasUnreadyPod: boolean): string | undefined {
-  if (kind === 'Job') return jobShortfall(workload, hasUnreadyPod);
+/** Undefined for a workload whose own status is in order. */
+export function shortfallOf(kind: string, workload: KubeObject): string | undefined {
+  if (kind === 'Job') return jobShortfall(workload);
   const [spec, status] = [mapOf(workload.spec), mapOf(workload.status)];
   const desired = int(spec.replicas ?? status.desiredNumberScheduled);
   const [ready, updated] = [
@@ -61,7 +61,7 @@ export function shortfallOf(kind: string, workload: KubeObject, hasUnreadyPod: b
   if (ready < desired) return `${ready} of ${desired} ready`;
   if (spec.replicas === 0) return undefined;
   // The old pods of a stuck rollout are still Ready.
-  const isRolling = updated < dueUpdates(kind, spec, desired) || hasUnreadyPod;
+  const isRolling = updated < dueUpdates(kind, spec, desired);
   return isRolling || int(status.observedGeneration) < int(workload.metadata.generation)
     ? 'rollout incomplete'
     : undefined;

@@ -23,7 +23,7 @@ import * as is from './controlled.ts';
 import { awaitingTerm, awaitsObjects } from './pod-warnings.ts';
 import { hasStopped } from './workload-triggers/attachments.ts';
 import { autoscalerTerms } from './workload-triggers/autoscaling.ts';
-import { FAILING, failsFrom } from './workload-triggers/health.ts';
+import { healthTerms } from './workload-triggers/health.ts';
 import { isFromTemplate } from './workload-triggers/scheduler.ts';
 import { simulatedNodeTerms } from './workload-triggers/simulation.ts';
 import { AWAITING_CLAIM, awaitsSource } from './workload-triggers/volumes.ts';
@@ -296,8 +296,7 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
 export const triggeredWork = (change: Change): WorkItem[] =>
   compact(triggers.get(groupKindOf(change.object))?.(change));
 
-export const triggerTerms = (object: KubeObject): string[] =>
-  failsFrom(object) === undefined ? termsOfKind(object) : [FAILING, ...termsOfKind(object)];
+export const triggerTerms = (object: KubeObject): string[] => [...healthTerms(object), ...termsOfKind(object)];
 
 function termsOfKind(object: KubeObject): string[] {
   if (groupKindOf(object) === '/Node')

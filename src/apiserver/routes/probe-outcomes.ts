@@ -1,13 +1,11 @@
 /** Has the cluster's health judged again when a client's probe shows a change, which no write would tell the controllers. */
-import type { Probe } from '../../machinery/meta/probes.ts';
+import { isFailedProbe, type Probe } from '../../machinery/meta/probes.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { controllerWork, enqueue } from '../../protocol/services/controller-work.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { runsWorkloads } from '../config/fields/workloads.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { AppDeps } from './deps.ts';
-
-const FAILURES = [502, 503, 504];
 
 /** Whether the last probes failed, by cluster and subject. */
 const outcomes = new ExpiringCache<boolean>(2_000, 5 * 60_000, 256);
@@ -22,7 +20,7 @@ export async function noteOutcome(
   subject: string,
   probes: readonly Probe[],
 ): Promise<void> {
-  const hasFailed = probes.some(({ status }) => FAILURES.includes(status));
+  const hasFailed = probes.some(isFailedProbe);
   if (probes.length === 0 || request.signal.aborted || !(hasFailed || probes.every(isConclusive))) return;
   const key = `${tenant}/${subject}`;
   const before = outcomes.get(key, Date.now());

@@ -4,7 +4,7 @@ import { Client } from '../shared/client.ts';
 import { clusterPath, systemClient } from '../shared/management.ts';
 import { clusterAt, findCluster, findTarget, type TargetFlags } from '../shared/target.ts';
 
-const CREDENTIAL_SECONDS = 1_800;
+export const CREDENTIAL_SECONDS = 1_800;
 
 export interface ClusterAccess {
   client: Client;

@@ -1,5 +1,5 @@
 /** Keeps the report of `gunwale cluster check` current. */
-import { type Get, namespacedResourceOf, pathInNamespace } from '../../management/check/read.ts';
+import { Forbidden, type Get, namespacedResourceOf } from '../../management/check/read.ts';
 import { type Report, readIngressReport, readReport } from '../../management/check/report.ts';
 import { type Api, hasStatus } from './client.ts';
 import { type Source, sleep } from './subscription.ts';
@@ -9,26 +9,31 @@ const INTERVAL_MS = { min: 1_500, max: 15_000 };
 /** So that a large cluster is not read without pause. */
 const IDLE_FACTOR = 5;
 
+type Scope = 'all' | 'workloads' | 'ingresses';
+
 export interface LiveReport extends Report {
-  /** The namespaced resources that the user may not list. */
-  forbidden: string[];
+  /** Names the resources that the user may not list. */
+  unchecked: string | undefined;
 }
 
-async function read(api: Api, namespace: string, scope: 'all' | 'ingresses', signal: AbortSignal): Promise<LiveReport> {
-  const forbidden = new Set<string>();
-  const get: Get = (path) => {
-    const resource = namespacedResourceOf(path);
-    return api.json(pathInNamespace(path, namespace), { signal }).catch((error: unknown) => {
-      const isEssential = resource === (scope === 'all' ? 'pods' : 'ingresses');
+async function read(api: Api, namespace: string, scope: Scope, signal: AbortSignal): Promise<LiveReport> {
+  const forbidden = new Forbidden(namespace);
+  const get: Get = (path, isOptional) =>
+    api.json(path, { signal }).catch((error: unknown) => {
+      const isEssential = !isOptional && namespacedResourceOf(path) === (scope === 'ingresses' ? scope : 'pods');
       if (isEssential || !hasStatus(error, 403, 404)) throw error;
-      if (resource !== undefined && hasStatus(error, 403)) forbidden.add(resource);
+      if (hasStatus(error, 403)) forbidden.add(path);
     });
-  };
-  const report = await (scope === 'all' ? readReport : readIngressReport)(get);
-  return { ...report, forbidden: [...forbidden].sort() };
+  const options = { namespace, onlyWorkloads: scope === 'workloads' };
+  const report = await (scope === 'ingresses' ? readIngressReport : readReport)(get, options);
+  return { ...report, unchecked: forbidden.note };
 }
 
-export function liveReport(api: Api, namespace: string, scope: 'all' | 'ingresses' = 'all'): Source<LiveReport> {
+/** The workloads that have failed. One that is only starting has causes too. */
+export const failedIn = (report: Report | undefined): Report['notReady'] =>
+  report?.notReady.filter(({ starting }) => !starting) ?? [];
+
+export function liveReport(api: Api, namespace: string, scope: Scope = 'all'): Source<LiveReport> {
   return async (emit, signal) => {
     for (let [last, interval] = ['', 0]; ; ) {
       const startedAt = performance.now();

@@ -3,6 +3,7 @@
 import type { VNode } from 'preact';
 import { type ClusterObject, OWNER_ANNOTATION, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { failingOf, failureOf, phaseOf } from '../../apiserver/tenants/conditions.ts';
+import { sum } from '../../util/counts.ts';
 import { Age, Badge, Expiry, type Tone } from '../components/values.tsx';
 import { REGIONS } from '../format.ts';
 
@@ -19,7 +20,7 @@ export function Phase({ cluster }: { cluster: ClusterObject }): VNode {
     return (
       <Badge tone="bad">
         <span class="optional">{failing}</span>
-        <span class="narrow">{Number.parseInt(failing, 10)} failing</span>
+        <span class="narrow">{sum((failing.match(/\d+/g) ?? []).map(Number))} failing</span>
       </Badge>
     );
   return <Badge tone={failureOf(cluster) ? 'bad' : (TONES[phase] ?? 'info')}>{phase}</Badge>;

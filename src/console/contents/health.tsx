@@ -7,9 +7,10 @@ import { at, int, mapOf, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
 import { selectorString } from '../../machinery/printers/format.ts';
 import { podPrinters } from '../../machinery/printers/pods.ts';
+import type { Entry } from '../../management/check/report.ts';
 import type { Api } from '../api/client.ts';
 import { liveList } from '../api/live.ts';
-import { type LiveReport, liveReport } from '../api/report.ts';
+import { failedIn, type LiveReport, liveReport } from '../api/report.ts';
 import { collectionPath, core } from '../api/resources.ts';
 import { once, useSource } from '../api/subscription.ts';
 import { Causes } from '../components/values.tsx';
@@ -40,17 +41,17 @@ export function WorkloadHealth({ api, kind, workload }: { api: Api; kind: Worklo
     [api, namespace, labelSelector],
   );
   const [pods, own] = [value?.items ?? [], rolloutOf(kind, workload)];
-  // Failed pods may be long past.
-  const ofPods = pods.filter((pod) => own.state === 'Failed' || !isTerminal(pod)).flatMap(causesOf);
-  // The report knows of events too, but polls the whole namespace.
-  const needsReport = ofPods.length === 0 && own.state !== 'Available' && own.state !== 'Complete';
+  // The report polls the whole namespace, so it is read only for a workload that may be failing.
+  const needsReport =
+    !['Available', 'Complete'].includes(own.state) || pods.some((pod) => !isReady(pod) && !isTerminal(pod));
   const { value: report } = useSource<LiveReport | undefined>(
-    () => (needsReport ? liveReport(api, namespace!) : once(async () => undefined)),
+    () => (needsReport ? liveReport(api, namespace!, 'workloads') : once(async () => undefined)),
     [api, namespace, needsReport],
   );
-  const reported = report?.notReady.find((one) => one.kind === kind && one.name === name)?.causes ?? [];
-  const causes = distinct(needsReport ? reported : ofPods);
-  const rollout = withCauses(own, causes);
+  const causesIn = (entries: Entry[] = []): string[] =>
+    entries.find((one) => one.kind === kind && one.name === name)?.causes ?? [];
+  const causes = causesIn(report && [...report.notReady, ...(report.waiting ?? [])]);
+  const rollout = withCauses(own, causesIn(failedIn(report)));
   return (
     <section class="card health" aria-label="State">
       <p class="subject" role="status">

@@ -1,16 +1,17 @@
 /** What a reviewer wants first: whether the workloads run, and where the application is. */
 import type { ComponentChildren, VNode } from 'preact';
 import { lineOf } from '../../apiserver/resources/pod-warnings.ts';
-import { labelOf, type Subject } from '../../management/check/report.ts';
+import { countOf, labelOf, type Subject } from '../../management/check/findings.ts';
+import { type Entry, SIMULATED, warningsToShow } from '../../management/check/report.ts';
 import type { Access } from '../access.ts';
 import type { Api } from '../api/client.ts';
-import { type LiveReport, liveReport } from '../api/report.ts';
+import { failedIn, type LiveReport, liveReport } from '../api/report.ts';
 import { core, objectHref, type ResourceRef } from '../api/resources.ts';
 import { useSource } from '../api/subscription.ts';
 import { Command, commandLine, flag } from '../components/command.tsx';
 import { Loaded } from '../components/states.tsx';
 import { Badge, Causes, type Tone } from '../components/values.tsx';
-import { count, plural } from '../format.ts';
+import { count } from '../format.ts';
 import { href, param } from '../route.ts';
 import { INGRESSES, IngressLink } from './ingresses.tsx';
 import { inNamespace, NamespacePicker, namespaceAdvice } from './namespace.tsx';
@@ -23,7 +24,9 @@ const LINKED: ReadonlyMap<string, ResourceRef> = new Map<string, ResourceRef>([
   ['HorizontalPodAutoscaler', { group: 'autoscaling', version: 'v2', resource: 'horizontalpodautoscalers' }],
   ['Pod', core('pods')],
   ['PersistentVolumeClaim', core('persistentvolumeclaims')],
+  ['Service', core('services')],
   ['Ingress', INGRESSES],
+  ['NetworkPolicy', { group: 'networking.k8s.io', version: 'v1', resource: 'networkpolicies' }],
 ]);
 
 interface Props {
@@ -35,11 +38,13 @@ function Finding({
   api,
   subject,
   status,
+  tone = 'info',
   lines,
 }: {
   api: Api;
   subject: Subject;
   status?: string;
+  tone?: Tone;
   lines: string[];
 }): VNode {
   const { kind, namespace, name } = subject;
@@ -48,10 +53,8 @@ function Finding({
     <li>
       <p class="subject">
         <strong>{type ? <a href={objectHref(api, type, { namespace, name })}>{name}</a> : name}</strong>
-        <span class="muted">
-          {kind} in {namespace}
-        </span>
-        {status && <Badge tone={lines.length > 0 ? 'bad' : 'info'}>{status}</Badge>}
+        <span class="muted">{namespace ? `${kind} in ${namespace}` : kind}</span>
+        {status && <Badge tone={tone}>{status}</Badge>}
       </p>
       <Causes lines={lines} />
     </li>
@@ -83,29 +86,29 @@ function Card({
   );
 }
 
-function Readiness({ api, report: { notReady, forbidden } }: { api: Api; report: LiveReport }): VNode {
-  // Without a cause, a workload may only be starting.
-  const sorted = notReady.toSorted((a, b) => Math.sign(b.causes.length) - Math.sign(a.causes.length));
-  const entries = sorted.map((one) => (
-    <Finding key={labelOf(one)} api={api} subject={one} status={one.status} lines={one.causes} />
+const findingsOf = (api: Api, entries: readonly Entry[], tone: Tone): VNode[] =>
+  entries.map((one) => (
+    <Finding key={labelOf(one)} api={api} subject={one} status={one.status} tone={tone} lines={one.causes} />
   ));
-  const isWell = notReady.length === 0;
-  const title = isWell
-    ? 'No workload is failing'
-    : `${plural(notReady.length, 'workload')} ${notReady.length === 1 ? 'is' : 'are'} not ready`;
-  const tone = isWell ? 'good' : sorted[0]!.causes.length > 0 ? 'bad' : 'info';
+
+function Readiness({ api, report }: { api: Api; report: LiveReport }): VNode {
+  const [failed, starting] = [failedIn(report), report.notReady.filter((one) => one.starting)];
+  const entries = [...findingsOf(api, failed, 'bad'), ...findingsOf(api, starting, 'info')];
+  const isWell = entries.length === 0;
+  const title = countOf(failed, 'not ready') || countOf(starting, 'starting') || 'No workload is failing';
+  const tone = isWell ? 'good' : failed.length > 0 ? 'bad' : 'info';
   return (
     <Card label="Readiness" title={title} tone={tone} entries={entries}>
       {isWell && (
         <p class="muted">
-          Whatever is deployed {inNamespace()} is ready.{' '}
+          Whatever is deployed {inNamespace()} is ready{report.waiting && ', or waiting'}.{' '}
           <a href={href(['clusters', api.cluster, 'workloads'], { namespace: param('namespace') })}>
             See the workloads
           </a>
           .
         </p>
       )}
-      {forbidden.length > 0 && <p class="note">Not checked, because you may not list them: {forbidden.join(', ')}.</p>}
+      {report.unchecked && <p class="note">{report.unchecked}</p>}
     </Card>
   );
 }
@@ -119,12 +122,25 @@ function Findings({ access, api, report }: Props & { report: LiveReport }): VNod
       </p>
     </li>
   ));
-  const warnings = [...Map.groupBy(report.warnings, labelOf)].map(([id, all]) => (
+  const warnings = [...warningsToShow(report)].map(([id, all]) => (
     <Finding key={id} api={api} subject={all[0]!} lines={all.map(lineOf)} />
   ));
   return (
     <div class="report">
+      {report.simulated && (
+        <Card label="Simulation" title="This cluster is simulated" tone="info" entries={[]}>
+          <p class="muted">{SIMULATED}</p>
+        </Card>
+      )}
       <Readiness api={api} report={report} />
+      {report.waiting && (
+        <Card
+          label="Waiting"
+          title={countOf(report.waiting, 'waiting')}
+          tone="info"
+          entries={findingsOf(api, report.waiting, 'info')}
+        />
+      )}
       <Card label="URLs" title="URLs" entries={urls}>
         {urls.length === 0 && <p class="muted">No Ingress {inNamespace()} has a URL.</p>}
       </Card>

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { Api } from '../api/client.ts';
 import { keyOf, liveList } from '../api/live.ts';
-import { liveReport } from '../api/report.ts';
+import { failedIn, liveReport } from '../api/report.ts';
 import { collectionPath, objectHref } from '../api/resources.ts';
 import { useSource } from '../api/subscription.ts';
 import { commandLine, flag } from '../components/command.tsx';
@@ -86,9 +86,9 @@ export function Workloads({ api }: { api: Api }): VNode {
     ...useSource(() => liveList<Workload>(api, collectionPath(type, namespace)), [api, namespace]),
   }));
   const failed = lists.filter(({ value, error }) => value === undefined && error !== undefined);
-  const { value: report } = useSource(() => liveReport(api, namespace), [api, namespace]);
+  const { value: report } = useSource(() => liveReport(api, namespace, 'workloads'), [api, namespace]);
   const known = new Map(
-    report?.notReady.map(({ kind, namespace, name, causes }) => [
+    failedIn(report).map(({ kind, namespace, name, causes }) => [
       `${keyOf({ metadata: { namespace, name } })}/${kind}`,
       causes,
     ]),

@@ -72,8 +72,8 @@ export interface LoopConnection {
   isServing: () => Promise<boolean>;
   /** Sets the conditions of the tenant's Cluster object. False if there is none. */
   reportHealth: (health: LoopHealth) => Promise<boolean>;
-  /** Shows in that object how many workloads are failing. */
-  reportFailing: (count: number) => Promise<void>;
+  /** Shows in that object how much is failing, or nothing for the empty string. */
+  reportFailing: (summary: string) => Promise<void>;
   /** Undefined until this isolate has built the cluster's server. */
   metrics: LoopMetrics | undefined;
   /** Sends this isolate's counters to the Telemetry object. */

@@ -1,51 +1,121 @@
-/** Counts the failing workloads for the Cluster object, so that a list of clusters need not ask each of them. */
+/** Counts what is failing for the Cluster object, so that a list of clusters need not ask each of them. */
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
-import { inNamespace, nameOf } from '../../apiserver/resources/change.ts';
-import { workloadOf } from '../../apiserver/resources/pod-warnings.ts';
-import { countWork, FAILING, failsFrom } from '../../apiserver/resources/workload-triggers/health.ts';
+import { isServed } from '../../apiserver/config/served-apis.ts';
+import { type PodHealth, podHealthOf } from '../../apiserver/resources/health/pods.ts';
+import { type WorkloadHealth, workloadHealthOf } from '../../apiserver/resources/health/workloads.ts';
+import { countWork, FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import type { ControllerClient } from '../runtime/client.ts';
-import { againIn, type Outcome } from '../runtime/outcome.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
+import {
+  entryOfApi,
+  entryOfIngress,
+  judgeEntryPoints,
+  type Passed,
+  readWebhooks,
+} from '../../management/check/entry-points.ts';
+import { noEvents, readEvents } from '../../management/check/events.ts';
+import { Clock, countOf, type Finding, subjectOf } from '../../management/check/findings.ts';
+import type { Get } from '../../management/check/read.ts';
+import { candidatesOnDemand } from '../../management/check/selectors.ts';
+import { Services, summarizeService, summarizeSlice } from '../../management/check/services.ts';
+import { judgeWorkloads, needsEvents } from '../../management/check/verdict.ts';
+import { type ControllerClient, core, type Filter } from '../runtime/client.ts';
+import { unlessMissing } from '../runtime/connection.ts';
 import { readList } from '../runtime/views.ts';
 import { pods } from './pods.ts';
 
-const RESOURCES = [
-  pods,
-  builtinRow('v1', 'replicationcontrollers'),
+const WORKLOADS = [
+  core('replicationcontrollers'),
   ...['deployments', 'replicasets', 'statefulsets', 'daemonsets'].map((name) => builtinRow('apps/v1', name)),
   builtinRow('batch/v1', 'jobs'),
 ];
-/** The count that was last reported. */
-const NOTE = 'failing workloads';
-/** Pods that fail together are counted together. */
-const MIN_WAIT_MS = 5_000;
+const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
+const apiServices = builtinRow('apiregistration.k8s.io/v1', 'apiservices');
+const slices = builtinRow('discovery.k8s.io/v1', 'endpointslices');
 
-const summarize = (object: KubeObject): [workload: string, from: number] => [
-  inNamespace(object, object.kind === pods.kind ? workloadOf(object) : `${object.kind}/${nameOf(object)}`),
-  failsFrom(object) ?? 0,
-];
+const NOTES = { reported: 'failing workloads', polledSince: 'health polled since', passed: 'passed probes' };
+/** The pause between polls doubles within these bounds. */
+const POLL_MS = { min: 5_000, max: 640_000 };
 
-export async function countFailingWorkloads(cluster: ControllerClient, item: string): Promise<Outcome> {
-  const failing = new Set<string>();
-  const later: [workload: string, from: number][] = [];
-  for (const resource of RESOURCES)
-    for (const [workload, from] of await readList(cluster, {
-      name: FAILING,
-      resource,
-      filter: { term: FAILING },
-      summarize,
-    }))
-      if (from <= cluster.now) failing.add(workload);
-      else later.push([workload, from]);
-  if (item === 'compare') {
-    if ((await cluster.notes.get(NOTE)) !== failing.size) await cluster.enqueue([countWork(cluster.now)]);
-    return 'done';
+async function summaries<T>(
+  cluster: ControllerClient,
+  resource: Resource,
+  summarize: (object: KubeObject) => T | undefined,
+  filter: Filter = {},
+): Promise<T[]> {
+  const isOn = isServed(cluster.connection.config, resource.groupVersion, resource.resource);
+  return isOn ? readList(cluster, { name: 'health', resource, filter, summarize }) : [];
+}
+
+/** Those with the term, and those whose pods a kubelet has rejected. */
+async function suspectWorkloads(cluster: ControllerClient, unready: PodHealth[]): Promise<WorkloadHealth[]> {
+  const found = new Map<string, WorkloadHealth | undefined>();
+  for (const resource of WORKLOADS)
+    for (const one of await summaries(cluster, resource, (w) => workloadHealthOf(resource.kind, w), { term: FAILING }))
+      found.set(one.id, one);
+  for (const { workload: id, rejectedAt } of unready) {
+    if (rejectedAt === undefined || found.has(id)) continue;
+    const { kind, namespace, name } = subjectOf(id);
+    const owner = await cluster.get(WORKLOADS.find((one) => one.kind === kind)!, namespace, name);
+    found.set(id, owner && workloadHealthOf(kind, owner));
   }
-  await cluster.connection.reportFailing(failing.size);
-  await cluster.notes.set(NOTE, failing.size || undefined);
-  const due = later.reduce(
-    (first, [workload, from]) => (failing.has(workload) ? first : Math.min(first, from)),
-    Infinity,
+  return [...found.values()].filter((one) => one !== undefined);
+}
+
+async function ofWorkloads(cluster: ControllerClient, get: Get, clock: Clock): Promise<Finding[]> {
+  const unready = await summaries(cluster, pods, podHealthOf, { term: FAILING });
+  const workloads = await suspectWorkloads(cluster, unready);
+  const uids = new Set([...unready, ...workloads].filter(needsEvents).map(({ uid }) => uid));
+  const events = uids.size > 0 ? await readEvents(get, (uid) => uids.has(uid)) : noEvents();
+  return judgeWorkloads(get, '', clock, { pods: unready, workloads, events });
+}
+
+/** `isAsked`: a client has seen another response, so no earlier one counts. */
+async function ofEntryPoints(
+  cluster: ControllerClient,
+  get: Get,
+  clock: Clock,
+  workloads: Finding[],
+  isAsked: boolean,
+): Promise<Finding[]> {
+  const entries = [
+    ...(await summaries(cluster, ingresses, entryOfIngress)),
+    ...(await readWebhooks(get)),
+    ...(await summaries(cluster, apiServices, entryOfApi)),
+  ];
+  const all = entries.length > 0 ? await summaries(cluster, core('services'), summarizeService) : [];
+  const ready = entries.length > 0 ? await summaries(cluster, slices, summarizeSlice) : [];
+  const services = new Services(all, ready, candidatesOnDemand(get), workloads);
+  const before: Passed = new Map(isAsked ? [] : await cluster.notes.get<[string, string][]>(NOTES.passed));
+  const { findings, passed } = await judgeEntryPoints(get, entries, services, clock, before);
+  await cluster.notes.set(NOTES.passed, passed.size > 0 ? [...passed].sort() : undefined);
+  return findings;
+}
+
+/** Every run arrives at the same times, so their items merge and one chain of polls remains. */
+async function nextPoll(cluster: ControllerClient, { now, needsPolling }: Clock, hasChanged: boolean): Promise<number> {
+  const known = hasChanged ? undefined : await cluster.notes.get<number>(NOTES.polledSince);
+  const since = needsPolling ? (known ?? now) : undefined;
+  await cluster.notes.set(NOTES.polledSince, since);
+  if (since === undefined) return Infinity;
+  const doubled = POLL_MS.min * 2 ** Math.floor(Math.log2(Math.max(1, (now - since) / POLL_MS.min)));
+  const pause = Math.min(POLL_MS.max, doubled);
+  return since + pause * (Math.floor((now - since) / pause) + 1);
+}
+
+/** The item `compare` only finds out whether a count is due. The item `probe` comes from a client's probe. */
+export async function countFailing(cluster: ControllerClient, item: string): Promise<void> {
+  const [get, clock] = [(path: string) => unlessMissing(cluster.api.get(path)), new Clock(cluster.now)];
+  const workloads = await ofWorkloads(cluster, get, clock);
+  const findings = [...workloads, ...(await ofEntryPoints(cluster, get, clock, workloads, item === 'probe'))];
+  const summary = countOf(
+    findings.filter(({ state }) => state === 'failed'),
+    'failing',
   );
-  return againIn(Math.max(MIN_WAIT_MS, due - cluster.now));
+  const hasChanged = ((await cluster.notes.get(NOTES.reported)) ?? '') !== summary;
+  if (item === 'compare' && hasChanged) return cluster.enqueue([countWork(cluster.now)]);
+  if (item !== 'compare') await cluster.connection.reportFailing(summary);
+  await cluster.notes.set(NOTES.reported, summary || undefined);
+  const due = Math.min(clock.next, await nextPoll(cluster, clock, hasChanged));
+  if (due < Infinity) await cluster.enqueue([countWork(due)]);
 }

@@ -8,7 +8,7 @@ import { batchControllers } from './batch/index.ts';
 import { deploymentControllers } from './deployments/index.ts';
 import { evictFromTaintedDevices } from './devices/taint-eviction.ts';
 import { collectFinishedPods } from './finished-pods.ts';
-import { countFailingWorkloads } from './health.ts';
+import { countFailing } from './health.ts';
 import { networkControllers } from './network/index.ts';
 import { nodeControllers } from './nodes/index.ts';
 import { syncReplicaSet, syncReplicationController } from './replica-sets.ts';
@@ -23,7 +23,7 @@ export const workloadControllers: Record<WorkloadQueue, Controller> = {
   replicaset: optimistic(managed('replicaset-controller', syncReplicaSet)),
   replicationcontroller: optimistic(managed('replication-controller', syncReplicationController)),
   'finished-pods': managed('pod-garbage-collector', collectFinishedPods),
-  'workload-health': { run: countFailingWorkloads },
+  'workload-health': { run: countFailing },
   'device-taint-eviction': managed('device-taint-eviction-controller', retryingConflicts(evictFromTaintedDevices)),
   ...deploymentControllers,
   ...autoscalingControllers,

@@ -52,7 +52,7 @@ export function run(flags: string[], command: readonly string[], launch: typeof 
 
 async function printReport(cluster: LocalCluster, scope: Scope, hurry: AbortSignal): Promise<void> {
   try {
-    process.stderr.write(formatReport(await settledReport(cluster.get, scope, hurry)));
+    process.stderr.write(formatReport(await settledReport(cluster.get, scope, { hurry })));
   } catch (error) {
     say(`The workloads could not be checked: ${(error as Error).message}`);
   }

@@ -34,3 +34,6 @@ export interface ServiceWebhook {
 export interface ServiceWebhooks {
   webhooks: ServiceWebhook[];
 }
+
+/** With any other status, the application has answered. */
+export const isFailedProbe = ({ status }: Probe): boolean => [502, 503, 504].includes(status);

@@ -21,7 +21,7 @@ import {
   ruleHostsOf,
   SERVICE_LABEL,
 } from '../../machinery/meta/ingress.ts';
-import { type Get, listAll } from './read.ts';
+import { type Get, listAll, optionally, summarizeAll } from './read.ts';
 
 export const INGRESSES_PATH = '/apis/networking.k8s.io/v1/ingresses';
 const GATEWAY_GROUP = 'gateway.networking.k8s.io';
@@ -60,16 +60,8 @@ interface Context {
 
 const namedOf = (object: KubeObject): Named => ({ namespace: text(object.metadata.namespace), name: nameOf(object) });
 
-async function readServices(get: Get, namespace: string): Promise<KubeObject[] | undefined> {
-  let isReadable = true;
-  const noting: Get = async (path) => {
-    const page = await get(path);
-    isReadable &&= page !== undefined;
-    return page;
-  };
-  const found = await Array.fromAsync(listAll(noting, `/api/v1/namespaces/${namespace}/services`));
-  return isReadable ? found : undefined;
-}
+const readServices = (get: Get, namespace: string): Promise<KubeObject[] | undefined> =>
+  summarizeAll(get, `/api/v1/namespaces/${namespace}/services`, (service) => service);
 
 async function servicesIn(context: Context, namespace: string): Promise<KubeObject[] | undefined> {
   if (context.latest?.namespace !== namespace)
@@ -151,7 +143,7 @@ async function readContext(get: Get): Promise<Context> {
   return { get, state, classes: new Map(classes.map((one) => [nameOf(one), one])) };
 }
 
-export async function readIngresses(get: Get): Promise<IngressReport> {
+export async function readIngresses(get: Get, visit?: (ingress: KubeObject) => void): Promise<IngressReport> {
   const { ingresses, warnings }: IngressReport = { ingresses: [], warnings: [] };
   let context: Context | undefined;
   /** Of the latest namespace. The edge serves an Ingress until it is gone. */
@@ -160,7 +152,8 @@ export async function readIngresses(get: Get): Promise<IngressReport> {
     if (served.length > 0) warnings.push(...(await sharedWarnings(context!, served.splice(0))));
   };
   for await (const ingress of listAll(get, INGRESSES_PATH)) {
-    context ??= await readContext(get);
+    context ??= await readContext(optionally(get));
+    visit?.(ingress);
     if (served[0]?.metadata.namespace !== ingress.metadata.namespace) await compareServed();
     if (isEdgeClass(ingressClassOf(ingress), context.classes.get(ingressClassOf(ingress)))) served.push(ingress);
     if (isDeleting(ingress)) continue;
@@ -172,5 +165,5 @@ export async function readIngresses(get: Get): Promise<IngressReport> {
       warnings.push({ kind: 'Ingress', ...named, ...problem });
   }
   await compareServed();
-  return { ingresses, warnings: [...warnings, ...(await unservedRoutes(get))] };
+  return { ingresses, warnings: [...warnings, ...(await unservedRoutes(optionally(get)))] };
 }

@@ -1,191 +1,133 @@
-/** Finds the workloads of a cluster that are not ready, and what else is wrong in it. The command and the console share it. */
+/** Reads a cluster for its verdict and its warnings. The command and the console share this; see README.md. */
 
 import { inNamespace, nameOf } from '../../apiserver/resources/change.ts';
-import { controllerOf, isDeleting, isReady, isTerminal, phaseOf } from '../../apiserver/resources/controlled.ts';
-import {
-  type Problem,
-  problemLines,
-  RESOLVED,
-  WARNINGS,
-  WORKLOAD,
-  workloadOf,
-} from '../../apiserver/resources/pod-warnings.ts';
-import {
-  conditionWith,
-  describeProblem,
-  podCauses,
-  podState,
-  shortfallOf,
-  WORKLOAD_PATHS,
-  withoutPodName,
-  workloadCauses,
-} from '../../apiserver/resources/readiness.ts';
-import { at, objects, size, text } from '../../machinery/api/fields.ts';
+import { isDeleting, isReady } from '../../apiserver/resources/controlled.ts';
+import { type PodHealth, podHealthOf, revisionOf } from '../../apiserver/resources/health/pods.ts';
+import { type WorkloadHealth, workloadHealthOf } from '../../apiserver/resources/health/workloads.ts';
+import { lineOf, type Problem, problemLines, WARNINGS, workloadOf } from '../../apiserver/resources/pod-warnings.ts';
+import { conditionWith, describeProblem, WORKLOAD_PATHS, withoutPodName } from '../../apiserver/resources/readiness.ts';
+import { at, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { isSimulatedAddress, SIMULATED_LABEL } from '../../machinery/meta/simulation.ts';
+import {
+  type EntryPoint,
+  entryOfApi,
+  entryOfIngress,
+  judgeEntryPoints,
+  type Passed,
+  readWebhooks,
+} from './entry-points.ts';
+import { readEvents } from './events.ts';
+import { Clock, type Finding, labelOf, type Subject, subjectOf } from './findings.ts';
 import { type IngressReport, readIngresses } from './ingresses.ts';
-import { type Get, listAll } from './read.ts';
+import {
+  balancerWarnings,
+  type Nodes,
+  policyWarnings,
+  serviceWarnings,
+  type Unaddressed,
+  unaddressed,
+} from './network-warnings.ts';
+import { type Get, listAll, optionally, pathInNamespace, readFirst, summarizeAll } from './read.ts';
+import { Candidates } from './selectors.ts';
+import { Services, summarizeService, summarizeSlice } from './services.ts';
+import { judgeWorkloads } from './verdict.ts';
 import { autoscalerWarnings, claimWarnings, type Warnings } from './warnings.ts';
 
-const MAX_CAUSES = 5;
-const NO_NODES = 'the cluster has no nodes (see --simulated-nodes)';
+export const SIMULATED =
+  'No container runs on simulated nodes. Their pods only appear ready, and their URLs give 503. Use --nodes to run them.';
 
-export interface Subject {
-  kind: string;
-  namespace: string;
-  name: string;
+export interface Entry extends Subject {
+  status: string;
+  causes: string[];
 }
-
-export const labelOf = ({ kind, namespace, name }: Subject): string => `${kind} ${namespace}/${name}`;
 
 export interface Report {
-  notReady: (Subject & { status: string; causes: string[] })[];
+  /** The report passes if this is empty. With `starting`, an entry has not failed yet. */
+  notReady: (Entry & { starting?: true })[];
+  /** Held back on purpose, or making progress. */
+  waiting?: Entry[];
   warnings: (Subject & Problem)[];
   ingresses: IngressReport['ingresses'];
+  simulated?: true;
 }
 
-interface UnreadyPod {
-  uid: string;
-  isFailed: boolean;
-  causes: string[];
-  state: string | undefined;
+export interface ReportOptions {
+  /** Empty for all. */
+  namespace?: string;
+  clock?: Clock;
+  /** Updated in place, so that a caller that polls requests each URL until it has passed. */
+  passed?: Passed;
+  /** Leaves Ingresses, webhooks and aggregated APIs out of the verdict, and so sends them no request. */
+  onlyWorkloads?: boolean;
 }
 
-/** What the pods of one workload say. */
-interface Group {
-  unready: UnreadyPod[];
-  warnings: Set<string>;
-}
+/** What one pass over the pods gives. */
+class Pods {
+  readonly unready: PodHealth[] = [];
+  /** By workload, also if it has none. */
+  readonly warnings: Warnings = new Map();
+  /** `NAMESPACE/NAME` of their claims. */
+  readonly claims = new Set<string>();
+  /** `WORKLOAD REVISION` of the ready ones. */
+  readonly proven = new Set<string>();
+  areSimulated = false;
 
-/** By `NAMESPACE/KIND/NAME` of the workload. */
-type Groups = Map<string, Group>;
-
-function subjectOf(id: string): Subject {
-  const [namespace = '', kind = '', ...name] = id.split('/');
-  return { kind, namespace, name: name.join('/') };
-}
-
-const claimsOf = (pod: KubeObject): string[] =>
-  objects(at(pod, 'spec', 'volumes')).map(({ name, persistentVolumeClaim }) =>
-    text(at(persistentVolumeClaim, 'claimName') ?? `${nameOf(pod)}-${name}`),
-  );
-
-/** Adds `NAMESPACE/NAME` of the pods' claims to `claims`. */
-async function readPods(get: Get, claims: Set<string>): Promise<Groups> {
-  const groups: Groups = new Map();
-  for await (const pod of listAll(get, '/api/v1/pods')) {
-    if (isDeleting(pod)) continue;
-    const id = inNamespace(pod, workloadOf(pod));
-    const group = groups.get(id) ?? { unready: [], warnings: new Set() };
-    groups.set(id, group);
-    for (const line of problemLines(pod, WARNINGS)) group.warnings.add(withoutPodName(line));
+  add(pod: KubeObject): void {
+    if (isDeleting(pod)) return;
+    const [id, health] = [inNamespace(pod, workloadOf(pod)), podHealthOf(pod)];
+    const warnings = this.warnings.get(id) ?? new Set();
+    this.warnings.set(id, warnings);
+    for (const line of problemLines(pod, WARNINGS)) warnings.add(withoutPodName(line));
     const resize = conditionWith(pod, 'PodResizePending', 'True');
-    if (resize !== undefined) group.warnings.add(`Resize${describeProblem(resize)}`);
-    for (const name of claimsOf(pod)) claims.add(inNamespace(pod, name));
-    if (isReady(pod) || phaseOf(pod) === 'Succeeded') continue;
-    group.unready.push({
-      uid: pod.metadata.uid!,
-      isFailed: isTerminal(pod),
-      causes: podCauses(pod),
-      state: podState(pod),
-    });
+    if (resize !== undefined) warnings.add(`Resize${describeProblem(resize)}`);
+    for (const { name, persistentVolumeClaim: claim } of objects(at(pod, 'spec', 'volumes')))
+      this.claims.add(inNamespace(pod, text(at(claim, 'claimName') ?? `${nameOf(pod)}-${name}`)));
+    if (health !== undefined) this.unready.push(health);
+    if (isReady(pod)) this.proven.add(`${id} ${revisionOf(pod)}`);
+    this.areSimulated ||= isSimulatedAddress(text(at(pod, 'status', 'podIP')));
   }
-  return groups;
 }
 
-interface Events {
-  /** By the uid of their object. */
-  causes: Map<string, string[]>;
-  /** By workload. They tell of pods that are gone, such as a chart's hooks. */
-  warnings: Warnings;
+async function readPods(get: Get, candidates: Candidates): Promise<Pods> {
+  const pods = new Pods();
+  for await (const pod of listAll(get, '/api/v1/pods')) {
+    pods.add(pod);
+    candidates.addPod(pod);
+  }
+  return pods;
 }
 
-async function readEvents(get: Get): Promise<Events> {
-  const uidOf = (event: KubeObject): string => text(at(event, 'involvedObject', 'uid'));
-  const resolved = new Set(
-    await Array.fromAsync(
-      listAll(get, '/api/v1/events', `reason=${RESOLVED}`),
-      (one) => `${uidOf(one)} ${one.message}`,
-    ),
+async function readWorkloads(get: Get, candidates: Candidates): Promise<WorkloadHealth[]> {
+  const lists = Object.entries(WORKLOAD_PATHS).map(([kind, path]) =>
+    summarizeAll(get, path, (workload) => {
+      candidates.addTemplate(kind, workload);
+      return workloadHealthOf(kind, workload);
+    }),
   );
-  const { causes, warnings }: Events = { causes: new Map(), warnings: new Map() };
-  for await (const event of listAll(get, '/api/v1/events', 'type=Warning')) {
-    const [uid, line, workload] = [uidOf(event), describeProblem(event), event.metadata.annotations?.[WORKLOAD]];
-    const id = inNamespace(event, workload);
-    // A pod's status says whether it is still unschedulable.
-    if (event.reason === 'FailedScheduling' || resolved.has(`${uid} ${line}`)) continue;
-    if (workload === undefined) causes.set(uid, [line, ...(causes.get(uid) ?? [])].slice(0, MAX_CAUSES));
-    else warnings.set(id, (warnings.get(id) ?? new Set()).add(withoutPodName(line)));
-  }
-  return { causes, warnings };
+  return (await Promise.all(lists)).flatMap((list) => list ?? []);
 }
 
-/** Failed pods may be long past, so they explain only what the others do not. */
-function causesAmong(pods: readonly UnreadyPod[], events: Events): string[] {
-  const causesOf = ({ uid, causes, state }: UnreadyPod): string[] =>
-    causes.length > 0 ? causes : (events.causes.get(uid) ?? (state ? [state] : []));
-  const current = pods.filter(({ isFailed }) => !isFailed).flatMap(causesOf);
-  return current.length > 0 ? current : pods.flatMap(causesOf);
+async function readNodes(get: Get): Promise<Nodes> {
+  const [simulated, real] = await Promise.all(
+    ['=', '!='].map((operator) => readFirst(get, '/api/v1/nodes', `${SIMULATED_LABEL}${operator}true`)),
+  );
+  return { simulated, real };
 }
 
-function entryOf(id: string, status: string, causes: readonly string[]): Report['notReady'][number] {
-  return { ...subjectOf(id), status, causes: [...new Set(causes.map(withoutPodName))].slice(0, MAX_CAUSES) };
-}
-
-async function unreadyOfKind(
-  get: Get,
-  kind: string,
-  path: string,
-  groups: Groups,
-  events: Events,
-): Promise<Report['notReady']> {
-  const found: { entry: Report['notReady'][number]; cronJob: string; createdAt: string }[] = [];
-  /** By the uid of a CronJob. A run that succeeds makes up for the earlier ones. */
-  const lastSuccess = new Map<string, string>();
-  for await (const workload of listAll(get, path)) {
-    const [owner, createdAt] = [controllerOf(workload), text(workload.metadata.creationTimestamp)];
-    if (isDeleting(workload) || (owner?.kind === 'Deployment' && kind === 'ReplicaSet')) continue;
-    const cronJob = owner?.kind === 'CronJob' ? owner.uid : '';
-    if (cronJob && at(workload, 'status', 'completionTime') && createdAt > (lastSuccess.get(cronJob) ?? ''))
-      lastSuccess.set(cronJob, createdAt);
-    const id = inNamespace(workload, `${kind}/${nameOf(workload)}`);
-    const pods = groups.get(id)?.unready ?? [];
-    const status = shortfallOf(
-      kind,
-      workload,
-      pods.some(({ isFailed }) => !isFailed),
-    );
-    if (status === undefined) continue;
-    const causes = [...workloadCauses(workload), ...causesAmong(pods, events)];
-    found.push({
-      entry: entryOf(id, status, causes.length > 0 ? causes : (events.causes.get(workload.metadata.uid!) ?? [])),
-      cronJob,
-      createdAt,
-    });
-  }
-  return found
-    .filter(({ cronJob, createdAt }) => createdAt >= (lastSuccess.get(cronJob) ?? ''))
-    .map(({ entry }) => entry);
-}
-
-/** Bare pods, and those of operators. */
-function unreadyOthers(groups: Groups, events: Events): Report['notReady'] {
-  return [...groups].flatMap(([id, { unready }]) => {
-    if (unready.length === 0 || Object.hasOwn(WORKLOAD_PATHS, subjectOf(id).kind)) return [];
-    return entryOf(
-      id,
-      unready.every(({ isFailed }) => isFailed) ? 'failed' : 'not ready',
-      causesAmong(unready, events),
-    );
-  });
-}
-
-function warningsOf(groups: Groups, events: Events, others: readonly Warnings[]): Report['warnings'] {
-  // A workload's present pods overrule its events.
-  const all = new Map([
-    ...events.warnings,
-    ...[...groups].map(([id, { warnings }]) => [id, warnings] as const),
-    ...others.flatMap((one) => [...one]),
+/** With a namespace, only those that lead to it. */
+async function readServerEntries(get: Get, namespace: string): Promise<EntryPoint[]> {
+  const [webhooks, apis = []] = await Promise.all([
+    readWebhooks(get),
+    summarizeAll(optionally(get), '/apis/apiregistration.k8s.io/v1/apiservices', entryOfApi),
   ]);
+  return [...webhooks, ...apis].filter(({ backends }) => namespace === '' || backends[0]!.namespace === namespace);
+}
+
+function warningsOf(ofEvents: Warnings, ofPods: Warnings, others: readonly Warnings[]): Report['warnings'] {
+  // A workload's present pods overrule its events.
+  const all = new Map([...ofEvents, ...ofPods]);
+  for (const [id, lines] of others.flatMap((one) => [...one])) all.set(id, new Set([...(all.get(id) ?? []), ...lines]));
   return [...all.keys()].sort().flatMap((id) =>
     [...all.get(id)!].map((line) => {
       const [reason = '', ...rest] = line.split(': ');
@@ -194,26 +136,71 @@ function warningsOf(groups: Groups, events: Events, others: readonly Warnings[])
   );
 }
 
-export async function readReport(get: Get): Promise<Report> {
-  const claims = new Set<string>();
-  const [groups, events, edge, ofAutoscalers] = await Promise.all([
-    readPods(get, claims),
+function verdictOf(findings: readonly Finding[]): Pick<Report, 'notReady' | 'waiting'> {
+  const { waiting, others = [] } = Object.groupBy(findings, ({ state }) => (state === 'waiting' ? state : 'others'));
+  const entryOf = ({ state, ...entry }: Finding): Report['notReady'][number] => ({
+    ...entry,
+    ...(state === 'starting' && { starting: true }),
+  });
+  return { notReady: others.map(entryOf), ...(waiting && { waiting: waiting.map(entryOf) }) };
+}
+
+const narrowed =
+  (get: Get, namespace = ''): Get =>
+  (path, isOptional) =>
+    get(pathInNamespace(path, namespace), isOptional);
+
+export async function readReport(everywhere: Get, options: ReportOptions = {}): Promise<Report> {
+  const { namespace = '', clock = new Clock(Date.now()), passed, onlyWorkloads } = options;
+  const [get, optional] = [narrowed(everywhere, namespace), optionally(narrowed(everywhere, namespace))];
+  const [candidates, entries, balancers] = [new Candidates(), [] as EntryPoint[], [] as Unaddressed[]];
+  const [pods, workloads, events, nodes, edge, ofServer, services, slices, ofAutoscalers] = await Promise.all([
+    readPods(get, candidates),
+    readWorkloads(get, candidates),
     readEvents(get),
-    readIngresses(get),
-    autoscalerWarnings(get),
+    readNodes(get),
+    readIngresses(optional, (ingress) => entries.push(...[entryOfIngress(ingress) ?? []].flat())),
+    readServerEntries(get, namespace),
+    summarizeAll(optional, '/api/v1/services', (service) => {
+      balancers.push(...[unaddressed(service) ?? []].flat());
+      return summarizeService(service);
+    }),
+    summarizeAll(optional, '/apis/discovery.k8s.io/v1/endpointslices', summarizeSlice),
+    autoscalerWarnings(optional),
   ]);
-  const ofKinds = Object.entries(WORKLOAD_PATHS).map(([kind, path]) => unreadyOfKind(get, kind, path, groups, events));
-  const [ofClaims, ...unready] = await Promise.all([claimWarnings(get, claims, events.causes), ...ofKinds]);
-  const notReady = [...unready.flat(), ...unreadyOthers(groups, events)];
-  const unexplained = notReady.filter(({ causes }) => causes.length === 0);
-  const nodes = unexplained.length > 0 ? ((await get('/api/v1/nodes?limit=1')) as KubeObject | undefined) : undefined;
-  if (nodes !== undefined && size(nodes.items) === 0) for (const { causes } of unexplained) causes.push(NO_NODES);
+  const isProven = (workload: string, revision: string): boolean => pods.proven.has(`${workload} ${revision}`);
+  const [ofWorkloads, ofClaims, ofPolicies] = await Promise.all([
+    judgeWorkloads(everywhere, namespace, clock, { pods: pods.unready, workloads, events, isProven }),
+    claimWarnings(optional, pods.claims, events.causes),
+    policyWarnings(optional, nodes),
+  ]);
+  const followed = services && slices && !onlyWorkloads ? [...entries, ...ofServer] : [];
+  const known = new Services(services ?? [], slices ?? [], async () => candidates, ofWorkloads);
+  const ofEntries = await judgeEntryPoints(get, followed, known, clock, passed);
+  for (const [probe, version] of ofEntries.passed) passed?.set(probe, version);
+  const ofServices = [
+    balancerWarnings(balancers, events),
+    serviceWarnings(services ?? [], candidates, ofEntries.settled),
+  ];
+  const others = [ofClaims, ofAutoscalers, ofPolicies, ...ofServices];
   return {
-    notReady,
-    warnings: [...warningsOf(groups, events, [ofClaims, ofAutoscalers]), ...edge.warnings],
+    ...verdictOf([...ofWorkloads, ...ofEntries.findings]),
+    warnings: [...warningsOf(events.warnings, pods.warnings, others), ...edge.warnings, ...ofEntries.warnings],
     ingresses: edge.ingresses,
+    ...((pods.areSimulated || Boolean(nodes.simulated?.length)) && { simulated: true }),
   };
 }
 
-/** Leaves the workloads out. */
-export const readIngressReport = async (get: Get): Promise<Report> => ({ notReady: [], ...(await readIngresses(get)) });
+/** Has no verdict. */
+export const readIngressReport = async (get: Get, { namespace }: ReportOptions = {}): Promise<Report> => ({
+  notReady: [],
+  ...(await readIngresses(narrowed(get, namespace))),
+});
+
+/** By label, and without those that the causes of the same object repeat. */
+export function warningsToShow({ notReady, warnings }: Report): Map<string, Report['warnings']> {
+  const causes = new Map(notReady.map((one) => [labelOf(one), one.causes]));
+  const isNew = (one: Report['warnings'][number]): boolean =>
+    !causes.get(labelOf(one))?.some((cause) => cause.startsWith(lineOf(one)));
+  return Map.groupBy(warnings.filter(isNew), labelOf);
+}

@@ -1,4 +1,4 @@
-import { FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
+import { EXPOSED, FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
 import {
   BUILT_IN_CLUSTERS,
   CLUSTERS_PATH,
@@ -104,7 +104,7 @@ async function addBuiltIn(deployment: Deployment, name: string): Promise<void> {
   const status = { ...(await readyStatus(deployment, cluster, ref)), sizeBytes: await followSize(deployment, ref) };
   await updateStatus(deployment, cluster, status, [READY, RECONCILED]);
   // Workloads may have failed while there was no object to show it.
-  const count = enqueue([{ ...controllerWork('workload-health'), ifTerm: FAILING }]);
+  const count = enqueue([FAILING, EXPOSED].map((ifTerm) => ({ ...controllerWork('workload-health'), ifTerm })));
   if (name === 'default')
     await within(
       LOOPS_TIMEOUT_MS,

@@ -57,12 +57,11 @@ export async function reportLoopHealth(deployment: Deployment, ref: TenantRef, h
   return true;
 }
 
-/** It names none, because the Cluster's readers may have no access to the cluster. */
-export async function reportFailingWorkloads(deployment: Deployment, ref: TenantRef, count: number): Promise<void> {
+/** The message names no object, because the Cluster's readers may have no access to the cluster. */
+export async function reportFailingWorkloads(deployment: Deployment, ref: TenantRef, message: string): Promise<void> {
   const cluster = await liveCluster(deployment, ref).catch(ifAbsent);
-  const message = count === 0 ? '' : `${count} ${count === 1 ? 'workload is' : 'workloads are'} failing`;
   if (cluster === undefined || message === (conditionOf(cluster, WORKLOADS_FAILING)?.message ?? '')) return;
-  const [status, reason] = count === 0 ? (['False', 'NoneFailing'] as const) : (['True', 'NotReady'] as const);
+  const [status, reason] = message === '' ? (['False', 'NoneFailing'] as const) : (['True', 'NotReady'] as const);
   await updateStatus(deployment, cluster, {}, [{ type: WORKLOADS_FAILING, status, reason, message }]);
 }
 

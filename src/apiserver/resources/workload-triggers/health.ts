@@ -1,79 +1,131 @@
-/** Wakes the count of failing workloads, which the cluster's Cluster object shows. */
-import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
-import type { KubeObject } from '../../../machinery/api/object.ts';
+/** Wakes the count of what is failing, which the cluster's Cluster object shows. */
+import { isAggregated } from '../../../machinery/api/api-service.ts';
+import { at, objects, size } from '../../../machinery/api/fields.ts';
+import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
-import { groupKindOf, type Triggered } from '../change.ts';
-import { controllerOf, isDeleting, isReady, isTerminal, phaseOf } from '../controlled.ts';
-import { conditionWith, podCauses, shortfallOf } from '../readiness.ts';
+import { became, edited, groupKindOf, isNew, type Triggered } from '../change.ts';
+import { isTerminal, nodeNameOf } from '../controlled.ts';
+import { podFailsFrom, podStateOf } from '../health/pods.ts';
+import { endsByItself } from '../health/turns.ts';
+import { workloadFailsFrom, workloadHealthOf } from '../health/workloads.ts';
+import { shortfallOf } from '../readiness.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 
-/** The index term of the objects for which {@link failsFrom} gives a time. */
+/** The index term of the pods and workloads that are failing, or can come to fail without another write. */
 export const FAILING = 'failing';
-/** A pod that runs may only be starting for so long. */
-const STARTING_MS = 60_000;
-const REFUSED_MS = 30_000;
+/** The index term of the Ingresses, webhooks and aggregated APIs that depend on a Service. */
+export const EXPOSED = 'exposed';
 /** Changes within this interval share an item, and so one write in `system`. */
 const BATCH_MS = 5_000;
 
-function podFailsFrom(pod: KubeObject): number | undefined {
-  if (isReady(pod) || conditionWith(pod, 'PodScheduled', 'False')?.reason === 'SchedulingGated') return undefined;
-  if (isTerminal(pod)) return phaseOf(pod) === 'Failed' && controllerOf(pod) === undefined ? 0 : undefined;
-  if (podCauses(pod).length > 0) return 0;
-  if (phaseOf(pod) !== 'Running') return undefined;
-  return (Date.parse(text(conditionWith(pod, 'Ready', 'False')?.lastTransitionTime)) || 0) + STARTING_MS;
+const WORKLOADS = [
+  '/ReplicationController',
+  'apps/Deployment',
+  'apps/ReplicaSet',
+  'apps/StatefulSet',
+  'apps/DaemonSet',
+  'batch/Job',
+];
+
+function failsFrom(object: KubeObject): number | undefined {
+  if (groupKindOf(object) === '/Pod') {
+    const state = podStateOf(object);
+    return state && podFailsFrom(state);
+  }
+  const health = WORKLOADS.includes(groupKindOf(object)) ? workloadHealthOf(object.kind!, object) : undefined;
+  return health && workloadFailsFrom(health);
 }
 
-/** A refused pod leaves no trace but an event. Any workload lacks pods for a moment, so it must stay unchanged for a while. */
-const refusedFrom = ({ metadata }: KubeObject, lacksPods: boolean): number | undefined =>
-  lacksPods
-    ? Math.max(0, ...objects(metadata.managedFields).map(({ time }) => Date.parse(text(time)) || 0)) + REFUSED_MS
-    : undefined;
+const hookedServices = ({ webhooks }: KubeObject): JsonValue | undefined => {
+  const configs = objects(webhooks).flatMap(({ clientConfig }) => (at(clientConfig, 'service') ? [clientConfig!] : []));
+  return configs.length > 0 ? configs : undefined;
+};
 
-function setFailsFrom(set: KubeObject): number | undefined {
-  const [spec, status] = [mapOf(set.spec), mapOf(set.status)];
-  if (int(status.observedGeneration) < int(set.metadata.generation)) return undefined;
-  if (set.kind === 'DaemonSet')
-    return refusedFrom(set, int(status.currentNumberScheduled) < int(status.desiredNumberScheduled));
-  // It may be waiting for its last pod.
-  const isWaiting = int(status.availableReplicas) < int(status.replicas);
-  return refusedFrom(set, !isWaiting && int(status.replicas) < int(spec.replicas));
-}
-
-function jobFailsFrom(job: KubeObject): number | undefined {
-  const shortfall = at(job, 'status', 'startTime') === undefined ? undefined : shortfallOf('Job', job, false);
-  // A later run of a CronJob makes up for one that has failed.
-  if (shortfall === undefined || (shortfall === 'failed' && controllerOf(job)?.kind === 'CronJob')) return undefined;
-  return shortfall === 'not running' ? refusedFrom(job, int(at(job, 'status', 'terminating')) === 0) : 0;
-}
-
-const replicasFailFrom = (one: KubeObject): number | undefined =>
-  controllerOf(one)?.kind === 'Deployment'
-    ? undefined
-    : (conditionWith(one, 'ReplicaFailure', 'True') ?? conditionWith(one, 'Progressing', 'False')) && 0;
-
-const RULES: ReadonlyMap<string, (object: KubeObject) => number | undefined> = new Map([
-  ['/Pod', podFailsFrom],
-  ['/ReplicationController', replicasFailFrom],
-  ['apps/Deployment', replicasFailFrom],
-  ['apps/ReplicaSet', replicasFailFrom],
-  ['apps/StatefulSet', setFailsFrom],
-  ['apps/DaemonSet', setFailsFrom],
-  ['batch/Job', jobFailsFrom],
+/** By kind: what the verdict reads of an object, or undefined if it leads to no Service. */
+const ENTRY_POINTS: ReadonlyMap<string, (object: KubeObject) => JsonValue | undefined> = new Map([
+  [
+    'networking.k8s.io/Ingress',
+    ({ spec = null, status = null, metadata }: KubeObject) =>
+      size(at(status, 'loadBalancer', 'ingress')) > 0 ? [spec, status, metadata.annotations ?? null] : undefined,
+  ],
+  ['admissionregistration.k8s.io/ValidatingWebhookConfiguration', hookedServices],
+  ['admissionregistration.k8s.io/MutatingWebhookConfiguration', hookedServices],
+  [
+    'apiextensions.k8s.io/CustomResourceDefinition',
+    ({ spec }: KubeObject) => hookedServices({ metadata: {}, webhooks: [at(spec, 'conversion', 'webhook') ?? null] }),
+  ],
+  [
+    'apiregistration.k8s.io/APIService',
+    (one: KubeObject) => (isAggregated(one) ? [one.spec!, one.status ?? null] : undefined),
+  ],
 ]);
 
-/** From when the object shows that its workload is failing, unless it changes. */
-export const failsFrom = (object: KubeObject): number | undefined =>
-  isDeleting(object) ? undefined : RULES.get(groupKindOf(object))?.(object);
-
-export const countWork = (now = 0): WorkItem =>
-  controllerWork('workload-health', '', Math.ceil(now / BATCH_MS) * BATCH_MS);
-
-function health({ object, old, gone, now }: WorkloadChange): Triggered {
-  const [before, after] = gone ? [failsFrom(object), undefined] : [old && failsFrom(old), failsFrom(object)];
-  if (before === after) return [];
-  // One more failing replica changes no count. Finding that out at once spares the cluster another alarm.
-  return [after === 0 ? controllerWork('workload-health', 'compare') : countWork(now?.getTime())];
+export function healthTerms(object: KubeObject): string[] {
+  if (failsFrom(object) !== undefined) return [FAILING];
+  return ENTRY_POINTS.get(groupKindOf(object))?.(object) === undefined ? [] : [EXPOSED];
 }
 
-export const healthTriggers: Triggers = Object.fromEntries([...RULES.keys()].map((kind) => [kind, health]));
+/** With `probe`, the requests that have passed are sent again. */
+export const countWork = (now = 0, subject: '' | 'probe' = ''): WorkItem =>
+  controllerWork('workload-health', subject, Math.ceil(now / BATCH_MS) * BATCH_MS);
+
+const count = ({ now }: WorkloadChange): WorkItem => countWork(now?.getTime());
+const countIfFailing = (change: WorkloadChange): WorkItem => ({ ...count(change), ifTerm: FAILING });
+
+function statesOf<T>({ object, old, gone }: WorkloadChange, view: (one: KubeObject) => T): (T | undefined)[] {
+  return gone ? [view(object), undefined] : [old && view(old), view(object)];
+}
+
+function ownChange(change: WorkloadChange): WorkItem | undefined {
+  const [before, after] = statesOf(change, failsFrom);
+  if (before === after) return undefined;
+  // One more failing replica changes no count. Finding that out at once spares the cluster another alarm.
+  return after === 0 ? controllerWork('workload-health', 'compare') : count(change);
+}
+
+/** Another pod may have been waiting for its turn, and may still not fit. */
+function pod(change: WorkloadChange): Triggered {
+  const { object, gone } = change;
+  const hasEnded = gone ? !isTerminal(object) : change.old !== undefined && became(change, isTerminal);
+  const releases = hasEnded && endsByItself(object) && nodeNameOf(object) !== '';
+  return [ownChange(change) ?? (releases && countIfFailing(change))];
+}
+
+/** Its rejected pods count only until it has recovered. */
+function workload(change: WorkloadChange): Triggered {
+  const isInOrder = (one: KubeObject): boolean => shortfallOf(one.kind!, one) === undefined;
+  return [ownChange(change) ?? (change.old !== undefined && became(change, isInOrder) && countIfFailing(change))];
+}
+
+/** An Ingress that 0.4.0 has stored lacks the term. */
+const countIfExposed = (change: WorkloadChange): WorkItem => ({
+  ...count(change),
+  ...(change.config.ingress === 'off' && { ifTerm: EXPOSED }),
+});
+
+const readyEndpoints = ({ endpoints, ports = null }: KubeObject): JsonValue | undefined => {
+  const ready = objects(endpoints).filter(({ conditions }) => at(conditions, 'ready') !== false);
+  return ready.length > 0 ? [ports, ready.map(({ addresses = null }) => addresses)] : undefined;
+};
+
+const changes = (change: WorkloadChange, view: (one: KubeObject) => JsonValue | undefined): boolean => {
+  const [before, after] = statesOf(change, view);
+  return !deepEqual(before, after);
+};
+
+export const healthTriggers: Triggers = {
+  ...Object.fromEntries(WORKLOADS.map((kind) => [kind, workload])),
+  ...Object.fromEntries(
+    [...ENTRY_POINTS].map(([kind, view]) => [
+      kind,
+      (change: WorkloadChange) => [
+        changes(change, view) && countWork(change.now?.getTime(), kind.endsWith('/Ingress') ? '' : 'probe'),
+      ],
+    ]),
+  ),
+  '/Pod': pod,
+  'batch/CronJob': (change) => [edited(change, 'status', 'lastSuccessfulTime') && countIfFailing(change)],
+  '/Service': (change) => [(change.gone || isNew(change) || edited(change, 'spec')) && countIfExposed(change)],
+  'discovery.k8s.io/EndpointSlice': (change) => [changes(change, readyEndpoints) && countIfExposed(change)],
+};

@@ -398,9 +398,9 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a workload has few causes in the report',
-    file: 'src/management/check/report.ts',
-    find: 'causes.map(withoutPodName))].slice(0, MAX_CAUSES)',
-    replace: 'causes.map(withoutPodName))]',
+    file: 'src/management/check/verdict.ts',
+    find: 'given.map(withoutPodName))].slice(0, MAX_CAUSES)',
+    replace: 'given.map(withoutPodName))]',
     test: `${PROTECTIONS} > the report lists every page, and few causes for each workload`,
   },
   {

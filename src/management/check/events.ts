@@ -1,0 +1,67 @@
+/** What Warning events add to the report. */
+import { inNamespace } from '../../apiserver/resources/change.ts';
+import { timeOf } from '../../apiserver/resources/health/pods.ts';
+import { RESOLVED, WORKLOAD } from '../../apiserver/resources/pod-warnings.ts';
+import { describeProblem, withoutPodName } from '../../apiserver/resources/readiness.ts';
+import { at, text } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { type Get, listAll } from './read.ts';
+import type { Warnings } from './warnings.ts';
+
+export const MAX_CAUSES = 5;
+const EVENTS = '/api/v1/events';
+/** With these reasons a kubelet cannot start a pod, or a controller cannot create one. */
+const BLOCKING: readonly string[] = [
+  'FailedCreate',
+  'FailedMount',
+  'FailedMapVolume',
+  'FailedAttachVolume',
+  'FailedCreatePodSandBox',
+  'FailedCreatePodContainer',
+  'FailedPrepareDynamicResources',
+  'NetworkNotReady',
+];
+
+/** By the uid of their object, except `warnings`. */
+export interface Events {
+  causes: Map<string, string[]>;
+  /** The latest event that says so, unless a pull has begun since. */
+  blocked: Map<string, { at: number; line: string }>;
+  /** By workload. They tell of pods that are gone, such as a chart's hooks. */
+  warnings: Warnings;
+}
+
+export const noEvents = (): Events => ({ causes: new Map(), blocked: new Map(), warnings: new Map() });
+
+const uidOf = (event: KubeObject): string => text(at(event, 'involvedObject', 'uid'));
+
+const lastTimeOf = (event: KubeObject): number =>
+  Math.max(...[event.lastTimestamp, event.eventTime, at(event, 'series', 'lastObservedTime')].map(timeOf));
+
+async function dropPulling(get: Get, blocked: Events['blocked']): Promise<void> {
+  for await (const event of listAll(get, EVENTS, 'reason=Pulling'))
+    if (lastTimeOf(event) >= (blocked.get(uidOf(event))?.at ?? 0)) blocked.delete(uidOf(event));
+}
+
+/** `isWanted` chooses the objects by their uid, to bound the result. */
+export async function readEvents(get: Get, isWanted: (uid: string) => boolean = () => true): Promise<Events> {
+  const resolved = new Set(
+    await Array.fromAsync(listAll(get, EVENTS, `reason=${RESOLVED}`), (one) => `${uidOf(one)} ${one.message}`),
+  );
+  const { causes, blocked, warnings } = noEvents();
+  for await (const event of listAll(get, EVENTS, 'type=Warning')) {
+    const [uid, line, workload] = [uidOf(event), describeProblem(event), event.metadata.annotations?.[WORKLOAD]];
+    // A pod's status says whether it is still unschedulable.
+    if (!isWanted(uid) || event.reason === 'FailedScheduling' || resolved.has(`${uid} ${line}`)) continue;
+    if (workload !== undefined) {
+      const id = inNamespace(event, workload);
+      warnings.set(id, (warnings.get(id) ?? new Set()).add(withoutPodName(line)));
+      continue;
+    }
+    causes.set(uid, [line, ...(causes.get(uid) ?? [])].slice(0, MAX_CAUSES));
+    if (BLOCKING.includes(text(event.reason)) && lastTimeOf(event) >= (blocked.get(uid)?.at ?? 0))
+      blocked.set(uid, { at: lastTimeOf(event), line });
+  }
+  if (blocked.size > 0) await dropPulling(get, blocked);
+  return { causes, blocked, warnings };
+}

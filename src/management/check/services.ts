@@ -1,0 +1,182 @@
+/** Follows a reference to a Service through its port and endpoints to a ready pod, and names the first missing link. */
+import { inNamespace, nameOf } from '../../apiserver/resources/change.ts';
+import type { Problem } from '../../apiserver/resources/pod-warnings.ts';
+import { at, int, mapOf, objects, size, text, texts } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
+import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
+import { ownValue } from '../../util/own.ts';
+import { someNames } from '../../util/some-names.ts';
+import { type Finding, labelOf, subjectOf } from './findings.ts';
+import {
+  type Candidate,
+  type Candidates,
+  type FindCandidates,
+  type Labels,
+  selectorText,
+  workloadLabel,
+} from './selectors.ts';
+
+const MAX_NAMES = 5;
+
+export interface Port {
+  name: string;
+  number: number;
+  target: string | number;
+  isTcp: boolean;
+}
+
+export interface Service {
+  namespace: string;
+  name: string;
+  isExternalName: boolean;
+  /** Undefined if its endpoints are written by another. */
+  selector: Labels | undefined;
+  ports: Port[];
+}
+
+/** One that has a ready endpoint. */
+export interface Slice {
+  /** `NAMESPACE/NAME`. */
+  service: string;
+  ports: string[];
+  isSimulated: boolean;
+  /** Changes with its endpoints. */
+  version: string;
+}
+
+export interface Reference {
+  namespace: string;
+  name: string;
+  port: string | number;
+}
+
+export interface Reached {
+  service: Service;
+  port: Port;
+  slices: Slice[];
+}
+
+/** `isPending`: a pod is on its way. */
+export type Missing = Problem & { isPending?: true };
+
+export function summarizeService(service: KubeObject): Service {
+  const { type, selector, ports } = mapOf(service.spec);
+  return {
+    namespace: text(service.metadata.namespace),
+    name: nameOf(service),
+    isExternalName: type === 'ExternalName',
+    selector: size(selector) > 0 ? (selector as Labels) : undefined,
+    ports: objects(ports).map(({ name, port, targetPort, protocol = 'TCP' }) => ({
+      name: text(name),
+      number: int(port),
+      target: text(targetPort) || int(targetPort ?? port),
+      isTcp: protocol === 'TCP',
+    })),
+  };
+}
+
+export function summarizeSlice(slice: KubeObject): Slice | undefined {
+  const ready = objects(slice.endpoints).filter(({ conditions }) => at(conditions, 'ready') !== false);
+  const service = slice.metadata.labels?.[SERVICE_LABEL];
+  if (service === undefined || ready.length === 0) return undefined;
+  return {
+    service: inNamespace(slice, service),
+    ports: objects(slice.ports).flatMap(({ name, port }) => (int(port) > 0 ? text(name) : [])),
+    isSimulated: ready.every(({ addresses }) => isSimulatedAddress(texts(addresses)[0] ?? '')),
+    version: text(slice.metadata.resourceVersion),
+  };
+}
+
+const portNames = (ports: readonly { name: string; number: number }[]): string =>
+  someNames([...new Set(ports.map(({ name, number }) => `${number}${name && ` (${name})`}`))], MAX_NAMES);
+
+export function selectorProblem({ namespace, name, selector = {} }: Service, candidates: Candidates): Problem {
+  const near = candidates.nearest(namespace, name, selector);
+  const differences = Object.entries(selector).flatMap(([key, wanted]) => {
+    const value = near && ownValue(near.labels, key);
+    return value === wanted ? [] : value === undefined ? `no label ${key}` : `${key}=${value}`;
+  });
+  const remedy = near
+    ? `The pods of ${workloadLabel(near)} have ${differences.join(' and ')}: correct the selector or those labels`
+    : 'Correct the selector, or deploy the workload';
+  return {
+    reason: 'NoPodSelected',
+    message: `the selector ${selectorText(selector)} of the Service "${name}" matches no pod. ${remedy}`,
+  };
+}
+
+/** A name must be declared. A number need not be, so that is only a likely mistake. */
+export function targetProblem({ name }: Service, { number, target }: Port, selected: Candidate[]): Problem | undefined {
+  const [declared, isNamed] = [selected.flatMap(({ ports }) => ports), typeof target === 'string'];
+  if (declared.some((one) => one.name === target || one.number === target) || (!isNamed && declared.length === 0))
+    return undefined;
+  const own = declared.length > 0 ? `declare only ${portNames(declared)}` : 'declare no port';
+  return {
+    reason: isNamed ? 'TargetPortNotFound' : 'TargetPortNotDeclared',
+    message: `port ${number} of the Service "${name}" leads to the targetPort ${JSON.stringify(target)}, but the pods of ${workloadLabel(selected[0]!)} ${own}. Correct targetPort, or the container's ports`,
+  };
+}
+
+export class Services {
+  readonly #services: Map<string, Service>;
+  readonly #byNamespace: Map<string, Service[]>;
+  readonly #slices: Map<string, Slice[]>;
+  readonly #candidates: FindCandidates;
+  readonly #failed: ReadonlySet<string>;
+
+  constructor(services: Service[], slices: Slice[], candidates: FindCandidates, workloads: readonly Finding[]) {
+    this.#services = new Map(services.map((one) => [`${one.namespace}/${one.name}`, one]));
+    this.#byNamespace = Map.groupBy(services, ({ namespace }) => namespace);
+    this.#slices = Map.groupBy(slices, ({ service }) => service);
+    this.#candidates = candidates;
+    this.#failed = new Set(workloads.filter(({ state }) => state === 'failed').map(labelOf));
+  }
+
+  async selectedBy({ namespace, selector }: Service): Promise<Candidate[]> {
+    return selector === undefined ? [] : (await this.#candidates(namespace, selector)).matching(namespace, selector);
+  }
+
+  /** `external` for a Service that is only a DNS name. */
+  async follow({ namespace, name, port: wanted }: Reference): Promise<Reached | Missing | 'external'> {
+    const service = this.#services.get(`${namespace}/${name}`);
+    if (service === undefined) return this.#absent(namespace, name);
+    if (service.isExternalName) return 'external';
+    const usable = service.ports.filter(({ isTcp }) => isTcp);
+    const port = usable.find((one) => one.name === wanted || one.number === wanted);
+    if (port === undefined) {
+      const remedy = usable.length > 0 ? `Use ${portNames(usable)}, or add the port` : 'Add the port';
+      return { reason: 'PortNotFound', message: `the Service "${name}" has no TCP port ${wanted}. ${remedy}` };
+    }
+    const slices = (this.#slices.get(`${namespace}/${name}`) ?? []).filter(({ ports }) => ports.includes(port.name));
+    return slices.length > 0 ? { service, port, slices } : this.#withoutEndpoint(service, port);
+  }
+
+  #absent(namespace: string, name: string): Missing {
+    const others = this.#byNamespace.get(namespace) ?? [];
+    const names = others.slice(0, MAX_NAMES).map((one) => one.name);
+    const known = names.join(', ') + (others.length > MAX_NAMES ? ' and more' : '');
+    const remedy = `Create it, or correct the name${known && `: the namespace ${namespace} has ${known}`}`;
+    return { reason: 'ServiceNotFound', message: `the Service "${name}" does not exist. ${remedy}` };
+  }
+
+  async #withoutEndpoint(service: Service, port: Port): Promise<Missing> {
+    const { namespace, name, selector } = service;
+    if (selector === undefined) {
+      const message = `the Service "${name}" has no selector, and no ready endpoint for port ${port.number}. Add a selector or an EndpointSlice`;
+      return { reason: 'NoEndpoints', message };
+    }
+    const selected = await this.selectedBy(service);
+    if (selected.length === 0) return selectorProblem(service, await this.#candidates(namespace, selector));
+    const unnamed = typeof port.target === 'string' ? targetProblem(service, port, selected) : undefined;
+    if (unnamed !== undefined) return unnamed;
+    const wanted = selected.filter(({ isIdle }) => !isIdle);
+    const failing = wanted.find(({ workload }) => this.#failed.has(labelOf(subjectOf(`${namespace}/${workload}`))));
+    const because = (one: Candidate, state: string): Problem => ({
+      reason: 'NoReadyPod',
+      message: `the Service "${name}" has no ready pod, because ${workloadLabel(one)} ${state}`,
+    });
+    if (wanted.length === 0) return because(selected[0]!, 'is meant to run none. Scale it up');
+    return failing ? because(failing, 'is failing') : { ...because(wanted[0]!, 'is not ready yet'), isPending: true };
+  }
+}
