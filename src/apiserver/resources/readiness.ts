@@ -108,5 +108,6 @@ export function podState(pod: KubeObject): string | undefined {
   return describeProblem(conditionWith(pod, 'Ready', 'False')) || `the pod on node ${nodeNameOf(pod)} is not ready`;
 }
 
-/** So that the pods of a workload give the same text. */
-export const withoutPodName = (cause: string): string => cause.replace(/pod: "[^" ]{1,400}", | pod=[^ ]{1,400}/, '');
+/** So that the pods of a workload and their events give the same text. */
+export const withoutPodName = (cause: string): string =>
+  cause.replace(/Pod was rejected: |pod: "[^" ]{1,400}", | pod=[^ ]{1,400}/, '');

@@ -18,7 +18,7 @@ import { Clock, countOf, type Finding, subjectOf } from '../../management/check/
 import type { Get } from '../../management/check/read.ts';
 import { candidatesOnDemand } from '../../management/check/selectors.ts';
 import { Services, summarizeService, summarizeSlice } from '../../management/check/services.ts';
-import { judgeWorkloads, needsEvents } from '../../management/check/verdict.ts';
+import { eventKeys, judgeWorkloads } from '../../management/check/verdict.ts';
 import { type ControllerClient, core, type Filter } from '../runtime/client.ts';
 import { unlessMissing } from '../runtime/connection.ts';
 import { readList } from '../runtime/views.ts';
@@ -65,8 +65,8 @@ async function suspectWorkloads(cluster: ControllerClient, unready: PodHealth[])
 async function ofWorkloads(cluster: ControllerClient, get: Get, clock: Clock): Promise<Finding[]> {
   const unready = await summaries(cluster, pods, podHealthOf, { term: FAILING });
   const workloads = await suspectWorkloads(cluster, unready);
-  const uids = new Set([...unready, ...workloads].filter(needsEvents).map(({ uid }) => uid));
-  const events = uids.size > 0 ? await readEvents(get, (uid) => uids.has(uid)) : noEvents();
+  const keys = eventKeys(unready, workloads);
+  const events = keys.size > 0 ? await readEvents(get, (key) => keys.has(key)) : noEvents();
   return judgeWorkloads(get, '', clock, { pods: unready, workloads, events });
 }
 

@@ -28,7 +28,14 @@ export interface Observed {
   isProven?(workload: string, revision: string): boolean;
 }
 
-export const needsEvents = (one: PodHealth | WorkloadHealth): boolean => 'isCreating' in one || 'lacksPodsSince' in one;
+const ownerKey = (id: string): string => `${subjectOf(id).namespace}/${subjectOf(id).name}`;
+
+/** The keys of the events on which the verdict depends. */
+export const eventKeys = (pods: readonly PodHealth[], workloads: readonly WorkloadHealth[]): Set<string> =>
+  new Set([
+    ...pods.flatMap(({ isCreating, uid }) => (isCreating ? uid : [])),
+    ...workloads.flatMap(({ refusal, uid, id }) => (refusal ? [uid, ownerKey(id)] : [])),
+  ]);
 
 const failed = (...causes: string[]): Judgement => ({ state: 'failed', causes });
 const waiting = (...causes: string[]): Judgement => ({ state: 'waiting', causes });
@@ -96,11 +103,14 @@ class Judge {
     return lastSuccessOf((await optionally(this.#get)(path)) as KubeObject | undefined) > run.createdAt;
   }
 
-  async #refusal({ id, uid, lacksPodsSince: since, failures }: WorkloadHealth): Promise<Judgement | undefined> {
-    if (since === undefined) return undefined;
+  async #refusal({ id, uid, refusal, failures }: WorkloadHealth): Promise<Judgement | undefined> {
+    if (refusal === undefined) return undefined;
+    const [{ since, lacksPods }, { blocked, rejected }] = [refusal, this.#observed.events];
     this.#clock.needsPolling ||= this.#clock.now < since + SLOW_MS;
-    const event = this.#observed.events.blocked.get(uid);
-    if (event === undefined || event.at < since - SAME_RUN_MS) return undefined;
+    const event = [lacksPods && blocked.get(uid), failures === undefined && rejected.get(ownerKey(id))].find(
+      (one) => one && one.at >= since - SAME_RUN_MS,
+    );
+    if (!event) return undefined;
     const isQueued = failures !== undefined && event.line.includes('exceeded quota');
     return isQueued && (await this.#released()).has(quotaKey(subjectOf(id).namespace))
       ? waiting(IN_LINE, event.line)
@@ -157,8 +167,9 @@ export async function judgeWorkloads(
     for (const pod of live) judgements.push(await judge.pod(pod));
     const worst = worstOf(judgements);
     if (worst === undefined) continue;
-    // A workload that has run out of time is explained by the pods that held it up.
-    const given = worst.causes.length > 0 ? worst.causes : judgements.flatMap(({ causes }) => causes);
+    // What has failed as a whole is explained by the pods that held it up.
+    const isWhole = judgements.every((one) => one === ofOwn || one.state !== 'failed') && worst.state === 'failed';
+    const given = isWhole ? judgements.flatMap(({ causes }) => causes) : worst.causes;
     const causes = [...new Set(given.map(withoutPodName))].slice(0, MAX_CAUSES);
     if (causes.length === 0 && (await judge.hasNoNodes())) causes.push(NO_NODES);
     const subject = subjectOf(id);

@@ -73,9 +73,11 @@ test('check does not call a Service missing that its user may not list', async (
   const items = [
     { ...served, spec: { ...served.spec, defaultBackend: { service: { name: 'web', port: { number: 80 } } } } },
   ];
-  const script = { [LIST]: [{ items }], '/clusters/shop/api/v1/namespaces/default/services': [403] };
+  const services = ['', '/namespaces/default'].map((scope) => [`/clusters/shop/api/v1${scope}/services`, [403]]);
+  const script = { [LIST]: [{ items }], ...Object.fromEntries(services) };
   expect(await run('shop', 'check shop', script)).toMatchObject({
     stdout: `Ingress default/web: https://${HOST}/\n`,
+    stderr: 'Not checked, because you may not list them: services.\n',
     error: '',
   });
 });

@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { formatReport } from '../../../src/local/check.ts';
 import type { JsonObject } from '../../../src/machinery/api/object.ts';
+import { Clock } from '../../../src/management/check/findings.ts';
 import { INGRESSES_PATH } from '../../../src/management/check/ingresses.ts';
 import { readReport } from '../../../src/management/check/report.ts';
 import { createPod, NS, PODS } from '../controllers/objects.ts';
@@ -35,10 +36,19 @@ const job = (name: string, pod: JsonObject, simulate = '', spec: JsonObject = {}
 const upgrade = (path: string, spec: JsonObject) =>
   cluster.api.mergePatch(`${APPS}/${path}`, { spec: { template: { spec } } });
 
+/** Without the line on simulation, which every report here must have. */
+async function reportNow(): Promise<string> {
+  const { simulated, ...rest } = await readReport((path) => cluster.find(path), {
+    clock: new Clock(cluster.connection.now().getTime()),
+  });
+  expect(simulated).toBe(true);
+  return formatReport(rest);
+}
+
 async function report(): Promise<string> {
   await cluster.settle();
   await cluster.pass(10_000);
-  return formatReport(await readReport((path) => cluster.find(path)));
+  return reportNow();
 }
 
 test('what is ready, finished, running or held back on purpose is not reported', async () => {
@@ -92,7 +102,7 @@ test('a Job that cannot end is reported before its pod exists, and a claim names
   await job('proxy', container({ restartPolicy: 'Always' }));
   const spec = { volumeName: 'absent', accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
   await cluster.api.create(`${NS}/persistentvolumeclaims`, { metadata: { name: 'data' }, spec });
-  const first = formatReport(await readReport((path) => cluster.find(path)));
+  const first = await reportNow();
   expect(first).toMatch(/Job default\/proxy \(cannot complete\)\n {2}the pod never ends.*waits for the volume absent/s);
   expect(await report()).toBe(first);
 });
@@ -170,6 +180,7 @@ test('Ingresses are listed by host, and those that nothing serves by their cause
     expect.stringMatching(/^ {2}NotAccepted: .*Gateway API/),
     'Ingress default/web (a.example): https://a-0123456789ab-default.apps.example/',
     'Ingress default/web: https://b-0123456789ab-default.apps.example/',
+    expect.stringMatching(/^Simulated: No container runs/),
     '',
   ]);
 });

@@ -13,8 +13,11 @@ const JOB_CONTROLLER = 'kubernetes.io/job-controller';
 interface WorkloadState {
   /** When it fails, unless it changes. */
   deadline?: number | undefined;
-  /** Since when it has too few pods. Only an event tells whether they were refused. */
-  lacksPodsSince?: number;
+  /**
+   * Since when it has been short. Only events tell that its pods cannot be created, or that a kubelet rejects them: the
+   * controllers of StatefulSets and DaemonSets delete such a pod at once.
+   */
+  refusal?: { since: number; lacksPods: boolean };
   /** Since when no controller has handled this version. */
   unseenSince?: number;
   /** Why its own spec holds it back. */
@@ -45,17 +48,21 @@ const unseen = (workload: KubeObject): WorkloadState => ({
   unseenSince: changedAt(workload),
 });
 
+const short = (workload: KubeObject, lacksPods: boolean): WorkloadState => ({
+  refusal: { since: changedAt(workload, 'status'), lacksPods },
+});
+
 function jobState(job: KubeObject, shortfall: string | undefined): WorkloadState {
   if (shortfall === undefined) return {};
   if (shortfall !== 'not running') return { deadline: 0 };
   const [{ managedBy = JOB_CONTROLLER }, { startTime, failed }] = [mapOf(job.spec), mapOf(job.status)];
-  if (startTime !== undefined) return { lacksPodsSince: changedAt(job, 'status'), failures: int(failed) };
+  if (startTime !== undefined) return { ...short(job, true), failures: int(failed) };
   if (managedBy === JOB_CONTROLLER) return unseen(job);
   const hint = `its controller "${text(managedBy)}" has not started it. Run that controller on a real node, or remove managedBy`;
   return { hint, deadline: changedAt(job) + UNCHANGED_MS };
 }
 
-function replicasState(kind: string, workload: KubeObject): WorkloadState {
+function replicasState(kind: string, workload: KubeObject, shortfall: string | undefined): WorkloadState {
   const [spec, status] = [mapOf(workload.spec), mapOf(workload.status)];
   const stalled = conditionWith(workload, 'Progressing', 'False');
   if (stalled ?? conditionWith(workload, 'ReplicaFailure', 'True'))
@@ -65,14 +72,13 @@ function replicasState(kind: string, workload: KubeObject): WorkloadState {
   const available = int(status.availableReplicas ?? status.numberAvailable);
   if (int(spec.minReadySeconds) > 0 && available < int(status.readyReplicas ?? status.numberReady))
     return { plan: `its pods must stay ready for ${int(spec.minReadySeconds)} s (minReadySeconds)` };
+  if (shortfall === undefined || (kind !== 'DaemonSet' && kind !== 'StatefulSet')) return {};
+  // A StatefulSet with a pod that is not available may be waiting for that.
   const lacksPods =
     kind === 'DaemonSet'
       ? int(status.currentNumberScheduled) < int(status.desiredNumberScheduled)
-      : // Otherwise it may be waiting for its last pod.
-        kind === 'StatefulSet' && available >= int(status.replicas) && int(status.replicas) < int(spec.replicas);
-  return lacksPods
-    ? { lacksPodsSince: changedAt(workload, 'status'), deadline: changedAt(workload) + UNCHANGED_MS }
-    : {};
+      : available >= int(status.replicas) && int(status.replicas) < int(spec.replicas);
+  return { ...short(workload, lacksPods), ...(lacksPods && { deadline: changedAt(workload) + UNCHANGED_MS }) };
 }
 
 /** Undefined for one that is being deleted, and for the ReplicaSets of a Deployment. A list's items have no `kind`. */
@@ -83,7 +89,7 @@ export function workloadHealthOf(kind: string, workload: KubeObject): WorkloadHe
   const run = shortfall === 'failed' &&
     owner?.kind === 'CronJob' && { cronJob: owner.name, createdAt: timeOf(workload.metadata.creationTimestamp) };
   return {
-    ...(kind === 'Job' ? jobState(workload, shortfall) : replicasState(kind, workload)),
+    ...(kind === 'Job' ? jobState(workload, shortfall) : replicasState(kind, workload, shortfall)),
     id: inNamespace(workload, `${kind}/${nameOf(workload)}`),
     uid: workload.metadata.uid!,
     shortfall,
@@ -93,8 +99,8 @@ export function workloadHealthOf(kind: string, workload: KubeObject): WorkloadHe
 }
 
 /** From when the workload may fail without being written again. */
-export const workloadFailsFrom = ({ lacksPodsSince, deadline }: WorkloadHealth): number | undefined =>
-  lacksPodsSince ?? deadline;
+export const workloadFailsFrom = ({ refusal, deadline }: WorkloadHealth): number | undefined =>
+  refusal?.since ?? deadline;
 
 export const lastSuccessOf = (cronJob: KubeObject | undefined): number =>
   timeOf(at(cronJob, 'status', 'lastSuccessfulTime'));

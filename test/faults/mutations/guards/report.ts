@@ -1,0 +1,35 @@
+import type { Guard } from '../guards.ts';
+
+const REQUESTS = 'test/unit/management/check/requests.guards.test.ts';
+const BOUNDED = `${REQUESTS} > one report sends a bounded number of requests, and names what it leaves out`;
+
+export const guards: Guard[] = [
+  {
+    guard: 'a report requests a bounded number of objects',
+    file: 'src/management/check/entry-points.ts',
+    find: 'due.length < MAX_PROBED',
+    replace: 'true',
+    test: BOUNDED,
+  },
+  {
+    guard: 'a report has few requests in progress',
+    file: 'src/management/check/entry-points.ts',
+    find: 'length: PROBES_AT_ONCE',
+    replace: 'length: due.length',
+    test: BOUNDED,
+  },
+  {
+    guard: 'a request that has passed is not repeated',
+    file: 'src/management/check/entry-points.ts',
+    find: 'this.#passedBefore.get(entry.probe!) === version',
+    replace: 'false',
+    test: `${REQUESTS} > a command that polls requests a URL only until it has passed`,
+  },
+  {
+    guard: 'the health controller polls ever more slowly',
+    file: 'src/controllers/workloads/health.ts',
+    find: 'Math.min(POLL_MS.max, doubled)',
+    replace: 'POLL_MS.min',
+    test: 'test/unit/management/check/verdict.test.ts > a pod that its node prepares fails by an event or after ten minutes, but not while it pulls',
+  },
+];

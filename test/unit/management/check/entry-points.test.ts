@@ -1,0 +1,114 @@
+import { afterAll, expect, test, vi } from 'vitest';
+import { readReport } from '../../../../src/management/check/report.ts';
+import { APPS, CORE, Preview } from './support.ts';
+
+afterAll(() => vi.useRealTimers());
+
+const HOOKS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
+
+test('the report and the condition name the first missing link behind an Ingress, as each is mended', async () => {
+  const preview = await Preview.start();
+  const cause = async () => (await preview.report()).match(/^Not ready: Ingress default\/web .*\n {2}(.*)/m)?.[1];
+  const edit = (spec: object) => preview.api.mergePatch(`${CORE}/services/web`, { spec } as never);
+  await preview.deploy('web', {}, { '': 'fail' }, { replicas: 0 });
+  await preview.ingress('web');
+  expect(await cause()).toBe(
+    'ServiceNotFound: the Service "web" does not exist. Create it, or correct the name: the namespace default has kubernetes',
+  );
+  await preview.service('web', { selector: { app: 'wbe', tier: 'front' }, ports: [{ port: 81, targetPort: 'www' }] });
+  expect(await cause()).toBe('PortNotFound: the Service "web" has no TCP port 80. Use 81, or add the port');
+  await edit({ ports: [{ port: 80, targetPort: 'www' }] });
+  expect(await cause()).toBe(
+    'NoPodSelected: the selector app=wbe,tier=front of the Service "web" matches no pod. The pods of Deployment web have app=web: correct the selector or those labels',
+  );
+  await edit({ selector: { app: 'web' } });
+  expect(await cause()).toMatch(/^TargetPortNotFound: .*targetPort "www".* declare only 8080 \(http\)/);
+  await edit({ ports: [{ port: 80, targetPort: 'http' }] });
+  expect(await cause()).toMatch(/^NoReadyPod: .*Deployment web is meant to run none/);
+  await preview.api.mergePatch(`${APPS}/deployments/web`, { spec: { replicas: 2 } });
+  expect(await cause()).toMatch(/^NoReadyPod: .*Deployment web is failing$/);
+  expect((await preview.host.condition('shop', 'WorkloadsFailing'))?.message).toBe(
+    '1 workload and 1 Ingress are failing',
+  );
+  await preview.api.mergePatch(`${APPS}/deployments/web`, { spec: { template: { metadata: { annotations: null } } } });
+  expect(await preview.report(60)).toBe('');
+  await preview.api.delete(`${APPS}/deployments/web`, {});
+  expect(await cause()).toMatch(/^NoPodSelected: .*deploy the workload/);
+  await preview.api.delete('/apis/networking.k8s.io/v1/namespaces/default/ingresses/web', {});
+  expect(await preview.report(60)).toMatch(/^Warning: Service default\/web\n {2}NoPodSelected/);
+  expect(await preview.loops.outbox()).toEqual([]);
+});
+
+test('an Ingress whose pod is on its way has neither passed nor failed', async () => {
+  const preview = await Preview.start();
+  await preview.deploy('web', { schedulingGates: [{ name: 'example.com/queue' }] });
+  await preview.service('web');
+  await preview.ingress('web');
+  expect(await preview.report()).toMatchInlineSnapshot(`
+    "Not ready: Ingress default/web (does not answer, still starting)
+      NoReadyPod: the Service "web" has no ready pod, because Deployment web is not ready yet
+    Waiting: Deployment default/web (0 of 1 ready)
+      SchedulingGated: something must remove the gates example.com/queue
+    "
+  `);
+});
+
+test('the Services of webhooks and aggregated APIs are followed too, and belong to their namespace', async () => {
+  const preview = await Preview.start();
+  const service = { namespace: 'default', name: 'hook', port: 80 };
+  const hook = { clientConfig: { service }, sideEffects: 'None', admissionReviewVersions: ['v1'] };
+  await preview.deploy('hook');
+  await preview.service('hook');
+  await preview.api.create(HOOKS, {
+    metadata: { name: 'policy' },
+    webhooks: ['a', 'b'].map((name) => ({ ...hook, name: `${name}.example.com` })),
+  });
+  await preview.api.create('/apis/apiregistration.k8s.io/v1/apiservices', {
+    metadata: { name: 'v1.example.com' },
+    spec: { group: 'example.com', version: 'v1', groupPriorityMinimum: 1, versionPriority: 1, service },
+  });
+  expect(await preview.report()).toBe('');
+  await preview.api.mergePatch(`${CORE}/services/hook`, { spec: { selector: { role: 'hook' } } });
+  expect(await preview.report()).toMatchInlineSnapshot(`
+    "Not ready: ValidatingWebhookConfiguration policy (does not answer)
+      NoPodSelected: the selector app=hook,role=hook of the Service "hook" matches no pod. The pods of Deployment hook have no label role: correct the selector or those labels
+    Not ready: APIService v1.example.com (does not answer)
+      NoPodSelected: the selector app=hook,role=hook of the Service "hook" matches no pod. The pods of Deployment hook have no label role: correct the selector or those labels
+    "
+  `);
+  const countIn = async (namespace: string) =>
+    (await readReport((path) => preview.loops.find(path), { namespace })).notReady.length;
+  expect([await countIn('default'), await countIn('kube-system')]).toEqual([2, 0]);
+  await preview.api.delete(`${HOOKS}/policy`, {});
+  expect((await preview.report()).match(/Not ready: \w+/g)).toEqual(['Not ready: APIService']);
+});
+
+test('Services and policies that do nothing are warned of, with the reason', async () => {
+  const preview = await Preview.start();
+  await preview.deploy('web');
+  const selector = { app: 'web' };
+  await preview.service('sound', { selector, type: 'LoadBalancer' });
+  await preview.service('classed', { selector, type: 'LoadBalancer', loadBalancerClass: 'example.com/lb' });
+  await preview.service('elsewhere', { selector, ports: [{ port: 80, targetPort: 3000 }] });
+  await preview.api.create('/apis/networking.k8s.io/v1/namespaces/default/networkpolicies', {
+    metadata: { name: 'deny' },
+    spec: { podSelector: {} },
+  });
+  expect(await preview.report()).toMatchInlineSnapshot(`
+    "Warning: NetworkPolicy default/deny
+      NotEnforced: nothing enforces it, because simulated nodes carry no traffic. Test it with --nodes
+    Warning: Service default/classed
+      NoAddress: no controller of the loadBalancerClass "example.com/lb" has given it an address. Run that controller on a real node, or remove the class
+    Warning: Service default/elsewhere
+      TargetPortNotDeclared: port 80 of the Service "elsewhere" leads to the targetPort 3000, but the pods of Deployment web declare only 8080 (http). Correct targetPort, or the container's ports
+    "
+  `);
+  expect((await readReport((path) => preview.loops.find(path))).simulated).toBe(true);
+});
+
+test('without simulated nodes, a load balancer has no address and nothing is called simulated', async () => {
+  const preview = await Preview.start({ simulatedNodes: 0, workloadControllers: true });
+  await preview.service('web', { selector: null, type: 'LoadBalancer' });
+  expect(await preview.report()).toMatch(/^Warning: Service default\/web\n {2}NoAddress: nothing has given/);
+  expect(await readReport((path) => preview.loops.find(path))).not.toHaveProperty('simulated');
+});
