@@ -1,5 +1,5 @@
 /** What simulated pods use, computed from their annotations and their workloads' at each request. */
-import { at, condition, int, objects, text } from '../../../machinery/api/fields.ts';
+import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, SIMULATE_LOAD, SIMULATE_USAGE } from '../../../machinery/meta/simulation.ts';
 import type { Selector } from '../../../protocol/storage/keyspace.ts';
@@ -10,7 +10,8 @@ import { reserveForTree } from '../../request/memory.ts';
 import { inNamespace, nameOf } from '../../resources/change.ts';
 import { isDeleting, isReady, nodeNameOf, readinessOf } from '../../resources/controlled.ts';
 import { containerStatusesOf, workloadOf } from '../../resources/pod-warnings.ts';
-import { AMOUNTS_RULE, LOADED_KINDS, type MetricName, parseAmounts } from '../../resources/simulation/usage.ts';
+import { AMOUNTS_RULE, type MetricName, parseAmounts } from '../../resources/simulation/usage.ts';
+import { type Holder, holderOf, readShares, type Share } from './loads.ts';
 
 export type Usage = Record<MetricName, bigint>;
 
@@ -32,7 +33,7 @@ interface RunningPod {
   /** When its readiness last changed. */
   since: number;
   usage: string | undefined;
-  load: string | undefined;
+  holder: Holder;
 }
 
 export type Sample = RunningPod & { usages: Map<string, Usage> };
@@ -53,7 +54,7 @@ function runningPod(pod: KubeObject): RunningPod | undefined {
     takesLoad: isReady(pod) && !isDeleting(pod),
     since: Date.parse(text(condition(at(pod, 'status', 'conditions'), 'Ready')?.lastTransitionTime)) || 0,
     usage: annotations?.[SIMULATE_USAGE],
-    load: annotations?.[SIMULATE_LOAD],
+    holder: holderOf(pod, 'Pod', 1),
   };
 }
 
@@ -61,30 +62,6 @@ function runningPod(pod: KubeObject): RunningPod | undefined {
 export async function* reportingNodes(ctx: RequestContext, selector?: Selector): AsyncGenerator<KubeObject> {
   for await (const node of lookUpEach(ctx, builtinRow('v1', 'nodes'), '', selector))
     if (isSimulated(node) && readinessOf(node) !== 'Unknown') yield node;
-}
-
-interface Workload {
-  load: string | undefined;
-  ready: number;
-}
-
-async function readWorkloads(
-  ctx: RequestContext,
-  namespace: string,
-  pods: readonly RunningPod[],
-): Promise<Map<string, Workload>> {
-  const found = new Map<string, Workload>();
-  const ids = [...new Set(pods.map(({ workload }) => workload))].map((id) => id.split('/'));
-  for (const [kind, row] of LOADED_KINDS) {
-    const names = ids.flatMap(([, own, name]) => (own === kind ? name! : []));
-    if (names.length === 0) continue;
-    for await (const workload of lookUpEach(ctx, builtinRow(...row), namespace, namedAs(names)))
-      found.set(inNamespace(workload, `${kind}/${nameOf(workload)}`), {
-        load: workload.metadata.annotations?.[SIMULATE_LOAD],
-        ready: int(at(workload, 'status', 'readyReplicas') ?? at(workload, 'status', 'numberReady')),
-      });
-  }
-  return found;
 }
 
 /** A pod's usage and its share of the load add up. Undefined if an annotation is invalid. */
@@ -98,8 +75,9 @@ function usagesOf(pod: RunningPod, load: string | undefined, sharers: number): M
   return new Map(pod.containers.map((name) => [name, { cpu: total(name, 'cpu'), memory: total(name, 'memory') }]));
 }
 
-/** Of the selected pods that run on simulated nodes. */
-export async function readSamples(ctx: RequestContext, namespace: string, selector?: Selector): Promise<Sample[]> {
+type SharingPod = RunningPod & Share;
+
+async function readPods(ctx: RequestContext, namespace: string, selector?: Selector): Promise<SharingPod[]> {
   const pods: RunningPod[] = [];
   let reserved = UNRESERVED_PODS;
   for await (const object of lookUpEach(ctx, builtinRow('v1', 'pods'), namespace, selector)) {
@@ -109,17 +87,30 @@ export async function readSamples(ctx: RequestContext, namespace: string, select
     // The samples and the response are about as large again.
     reserveForTree(ctx.request, [pods, pods] as unknown as JsonValue);
   }
+  const shareOf = await readShares(
+    ctx,
+    namespace,
+    pods.map(({ holder }) => holder),
+  );
+  return pods.map((pod) => Object.assign(pod, shareOf(pod.holder, pod.containers[0]!)));
+}
+
+/** Of the selected pods that run on simulated nodes. */
+export async function readSamples(ctx: RequestContext, namespace: string, selector?: Selector): Promise<Sample[]> {
+  const pods = await readPods(ctx, namespace, selector);
   if (pods.length === 0) return [];
   const named = namedAs([...new Set(pods.map(({ node }) => node))]);
   const nodes = new Set(await Array.fromAsync(reportingNodes(ctx, named), nameOf));
-  const workloads = await readWorkloads(ctx, namespace, pods);
+  // The selector may leave out pods that share a load. They are read only where no status counts them.
+  const isPartial = selector !== undefined && selector.labels.length + selector.fields.length > 0;
+  const needsAll = isPartial && pods.some(({ load, ready }) => load !== undefined && ready === undefined);
   const seen = new Map<string, number>();
-  for (const { workload, takesLoad } of pods) increase(seen, workload, Number(takesLoad));
+  for (const { group, takesLoad } of needsAll ? await readPods(ctx, namespace) : pods)
+    increase(seen, group, Number(takesLoad));
   return pods.flatMap((pod) => {
     if (!nodes.has(pod.node)) return [];
-    const workload = workloads.get(pod.workload);
-    // The selector may leave pods out, and the status may be behind.
-    const usages = usagesOf(pod, workload?.load ?? pod.load, Math.max(seen.get(pod.workload)!, workload?.ready ?? 0));
+    // The status may be behind.
+    const usages = usagesOf(pod, pod.load, Math.max(1, seen.get(pod.group) ?? 0, pod.ready ?? 0));
     if (usages !== undefined) return { ...pod, usages };
     ctx.warnings.push(`${pod.workload} has no metrics: ${SIMULATE_USAGE} and ${SIMULATE_LOAD} ${AMOUNTS_RULE}`);
     return [];
