@@ -4,6 +4,7 @@ import { controllerUser } from '../apiserver/authn/loopback.ts';
 import { runsLoop } from '../apiserver/config/active-loops.ts';
 import { runsWorkloads } from '../apiserver/config/fields/workloads.ts';
 import type { Config } from '../apiserver/config/index.ts';
+import { KUBELET } from '../apiserver/resources/pod-warnings.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { CONTROL_LOOPS, type ControlLoop, QUEUES, type Queue } from '../protocol/services/control-loops.ts';
 import { parseControllerWork, URGENT } from '../protocol/services/controller-work.ts';
@@ -41,6 +42,7 @@ import type { Row } from './runtime/work-queue.ts';
 import { repairServerObjects } from './server-objects.ts';
 import { syncTokenSecrets } from './service-account-tokens.ts';
 import { syncServiceCidrs } from './service-cidrs.ts';
+import { markStoppedNodes } from './stopped-nodes.ts';
 import { protectAttributesClass, protectClaim, protectVolume, updateVolumePhase } from './storage.ts';
 import { publishTrustBundle } from './trust-bundle-publisher.ts';
 import { workloadControllers } from './workloads/index.ts';
@@ -55,6 +57,7 @@ export const controllers: Record<ControlLoop['name'], Controller> = {
   resync: { ...SERVER, run: resync },
   'ipaddress-repair': { ...SERVER, run: repairAddress },
   ingress: { ...SERVER, run: publishIngress },
+  'stopped-nodes': { agent: KUBELET, run: retryingConflicts(markStoppedNodes) },
   namespace: { run: terminateNamespace },
   serviceaccount: { run: (cluster, item) => fillNamespace(cluster, item, 'serviceaccount') },
   'root-ca-cert-publisher': { run: (cluster, item) => fillNamespace(cluster, item, 'root-ca-cert-publisher') },

@@ -16,6 +16,7 @@ import type { ControllerClient } from './runtime/client.ts';
 import { Resources } from './runtime/locate.ts';
 import type { Outcome } from './runtime/outcome.ts';
 import { repairServerObjects } from './server-objects.ts';
+import { findStoppedNodes } from './stopped-nodes.ts';
 import { catchUpWorkloads } from './workloads/standby.ts';
 
 /** The first release did not record its loops. These are assumed to have run, which spares reading every object. */
@@ -64,6 +65,7 @@ export async function resync(cluster: ControllerClient): Promise<Outcome> {
   const now = syncedFor(config);
   const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');
   if (now.workloads !== undefined) await cluster.enqueue(WHOLE_CLUSTER.map((queue) => controllerWork(queue)));
+  else await findStoppedNodes(cluster);
   if (outcome !== 'done') return outcome;
   await cluster.enqueue(startupWork(config));
   if (isSynced(before, config)) return 'done';

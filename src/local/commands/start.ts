@@ -7,6 +7,7 @@ import { HOST_FILE } from '../flags/nodes.ts';
 import { dataFlag, firstCommands } from '../kubeconfig/kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { SAME_SIGNAL_MS, STOP_SIGNALS } from '../process/signals.ts';
+import { stoppedNodesHint } from '../stopped-nodes.ts';
 import { commandName, say } from '../usage.ts';
 
 const NODES_HINT =
@@ -27,8 +28,12 @@ export async function start(args: string[], launch: typeof startCluster = startC
         `${firstCommands(cluster.kubeconfig)}\n`,
     );
     say(`For the web console, run: ${commandName()} console${dataFlag(options.data)}`);
-    if (!options.values['simulated-nodes'] && !existsSync(join(options.data, HOST_FILE))) say(NODES_HINT);
-    await once(stopping, 'abort');
+    if (!options.values['simulated-nodes']) {
+      const { nodes, 'workload-controllers': controllers } = options.values;
+      const stopped = nodes || controllers ? undefined : await stoppedNodesHint(cluster);
+      if (stopped !== undefined || !existsSync(join(options.data, HOST_FILE))) say(stopped ?? NODES_HINT);
+    }
+    if (!stopping.aborted) await once(stopping, 'abort');
     await cluster.drain(force);
   }
   await cluster.stop(force);

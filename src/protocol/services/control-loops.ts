@@ -59,6 +59,7 @@ export const CONTROL_LOOPS = [
   server('resync'),
   server('ipaddress-repair'),
   server('ingress'),
+  server('stopped-nodes'),
 
   optional('namespace', ['namespaces']),
   optional('serviceaccount', ['namespaces'], 'namespace'),

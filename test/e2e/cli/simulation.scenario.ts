@@ -7,7 +7,7 @@ import { codeBlocksOf, readPage } from '../../support/markdown.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { launch, outputOf } from './run.ts';
 
-const local = await startLocalCluster(['--replicas=1', '--simulated-nodes=2', '--simulated-metrics']);
+let local = await startLocalCluster(['--replicas=1', '--simulated-nodes=2', '--simulated-metrics']);
 afterAll(() => local.stop().then(local.remove));
 
 const exampleOf = (heading: string): string =>
@@ -51,4 +51,20 @@ test('Helm rolls an upgrade back whose image cannot be pulled', async () => {
     helm history shop
     kubectl get events --field-selector reason=Failed`;
   expect(await shell(script)).toMatch(/^2 .*\tfailed .*^3 .*\tdeployed .*Rollback to 1.*Error: ImagePullBackOff/ms);
+});
+
+test('a start without the flag says that the nodes are stopped, and one with it resumes them', async () => {
+  const restart = async (...flags: string[]): Promise<void> => {
+    await local.stop();
+    local = await startLocalCluster(flags, local.folder);
+  };
+  const untilReady = () => shell('kubectl wait --for=condition=Ready pod/kept node/simulated-0');
+  await shell('kubectl run kept --image=example.com/web');
+  await untilReady();
+  await restart();
+  await shell(`kubectl wait --for=condition=Ready=Unknown nodes --all
+    kubectl wait --for=condition=Ready=False pod/kept`);
+  expect(local.output()).toMatch(/2 simulated nodes are stopped.* start with --simulated-nodes 2\./);
+  await restart('--simulated-nodes=2');
+  expect((await untilReady()).match(/condition met/g)).toHaveLength(2);
 });

@@ -19,7 +19,7 @@ export const SCRIPT_ANNOTATIONS: readonly string[] = [
   SIMULATE_FAILURES,
 ];
 
-const FAILING = ['fail', 'oom', 'fail-pull'] as const;
+const FAILING = ['fail', 'oom', 'fail-pull', 'unhealthy'] as const;
 const BEHAVIORS = ['', ...FAILING, 'keep', 'unready', 'run'] as const;
 /** Each failure is a write. */
 const MAX_FAILURES = 100;
@@ -49,7 +49,7 @@ const isCount = (value: JsonValue, min: number, max: number): boolean =>
 function errorOf(annotations: JsonObject, spec: JsonValue | undefined, script: Script): string | undefined {
   const { [SIMULATE_EXIT_CODE]: exitCode, [SIMULATE_FAILURES]: failures } = annotations;
   const { behavior, containers, duration = 0 } = script;
-  if (!BEHAVIORS.includes(behavior)) return `${SIMULATE} must be fail, oom, fail-pull, keep, unready or run`;
+  if (!BEHAVIORS.includes(behavior)) return `${SIMULATE} must be fail, oom, fail-pull, unhealthy, keep, unready or run`;
   if (duration < 0) return `${SIMULATE_DURATION} must be a duration such as 30s`;
   if (containers?.isSubsetOf(containerNamesOf(spec)) === false)
     return `${SIMULATE_CONTAINER} must name containers or init containers of the pod, separated by commas`;
@@ -57,7 +57,7 @@ function errorOf(annotations: JsonObject, spec: JsonValue | undefined, script: S
   if (exitCode !== undefined && !isCount(exitCode, 1, MAX_EXIT_CODE))
     return `${SIMULATE_EXIT_CODE} must be a number from 1 to ${MAX_EXIT_CODE}`;
   if (failures === undefined) return undefined;
-  if (!isFailing(script)) return `${SIMULATE_FAILURES} needs ${SIMULATE}: fail, oom or fail-pull`;
+  if (!isFailing(script)) return `${SIMULATE_FAILURES} needs ${SIMULATE}: fail, oom, fail-pull or unhealthy`;
   return isCount(failures, 0, MAX_FAILURES)
     ? undefined
     : `${SIMULATE_FAILURES} must be a number from 0 to ${MAX_FAILURES}`;

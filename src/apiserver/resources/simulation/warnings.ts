@@ -33,6 +33,16 @@ function amountsFault(value: string, template: JsonObject, { simulatedMetrics }:
   return simulatedMetrics ? undefined : 'has no effect without --simulated-metrics';
 }
 
+function isProbed(template: JsonObject): boolean {
+  const { containers: names } = scriptOf(template);
+  const lists = names === undefined ? ['containers'] : ['containers', 'initContainers'];
+  return lists
+    .flatMap((list) => objects(at(template, 'spec', list)))
+    .some(
+      (one) => names?.has(text(one.name)) !== false && (one.startupProbe ?? one.readinessProbe ?? one.livenessProbe),
+    );
+}
+
 /** `template` is the pod or its template, and `holder` is that or the workload around it. */
 function faultsOf(holder: JsonObject, template: JsonObject, config: Config): string[] {
   return Object.entries(ownAnnotations(holder)).flatMap(([key, value]) => {
@@ -43,6 +53,8 @@ function faultsOf(holder: JsonObject, template: JsonObject, config: Config): str
     const { behavior, duration } = scriptOf(template);
     if (key === SIMULATE_CONTAINER && behavior === '' && duration === undefined)
       return fault(`has no effect without ${SIMULATE} or ${SIMULATE_DURATION}`);
+    if (key === SIMULATE && behavior === 'unhealthy' && !isProbed(template))
+      return fault('fails no probe, because the containers that it applies to have none');
     return SCRIPT_ANNOTATIONS.includes(key) ? [] : fault(amountsFault(text(value), template, config));
   });
 }

@@ -18,7 +18,7 @@ import { nodeTriggers } from './nodes.ts';
 import { ownerTriggers } from './owners.ts';
 import { schedulerTriggers } from './scheduler.ts';
 import { setTriggers } from './sets.ts';
-import { referencedObject, simulationTriggers } from './simulation.ts';
+import { referencedObject, simulationTriggers, stoppedNode } from './simulation.ts';
 import type { WorkloadChange } from './types.ts';
 import { claimSource, volumeTriggers } from './volumes.ts';
 
@@ -46,7 +46,7 @@ const byKind = Map.groupBy(
 export const wakesWorkloads = (groupKind: string): boolean => byKind.has(groupKind);
 
 export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Config): WorkItem[] {
-  if (!runsWorkloads(config)) return ingressTrigger(change, config);
+  if (!runsWorkloads(config)) return [...stoppedNode(change), ...ingressTrigger(change, config)];
   const triggers = byKind.get(groupKindOf(change.object)) ?? [];
   const whole = { ...change, config };
   const items = compact(triggers.flatMap(([, trigger]) => trigger(whole)));

@@ -70,6 +70,10 @@ function node(change: WorkloadChange): Triggered {
   ];
 }
 
+/** For a cluster without workload controllers. A later status is left to whoever writes it. */
+export const stoppedNode = (change: Change): WorkItem[] =>
+  groupKindOf(change.object) === '/Node' && became(change, isSimulated) ? [work('stopped-nodes')] : [];
+
 /** What a simulated kubelet reacts to, apart from the spec. */
 function kubeletInputs(pod: KubeObject): JsonValue {
   const { annotations = {}, deletionTimestamp = null } = pod.metadata;

@@ -8,6 +8,7 @@ import { type Ending, endingOf, isChosen } from './attempts.ts';
 import { pullFailure } from './container-checks.ts';
 import { type Activity, COMPLETED, type Container, exitOf, isCrashing, restartCountOf, startOf } from './containers.ts';
 import type { Finding } from './findings.ts';
+import { failingProbes, type Probing, probeContainer } from './probes.ts';
 import { restartsAfter, ruleFor } from './restarts.ts';
 import type { Verdict } from './verdict.ts';
 
@@ -28,6 +29,8 @@ export interface History {
   earlierAttempts: number;
   /** The restarts that an endless crash loop is reported with. */
   loopRestarts: number;
+  /** Whether probes keep their delays, periods and thresholds. */
+  keepsProbeTimes: boolean;
 }
 
 export interface Step {
@@ -37,30 +40,42 @@ export interface Step {
   due?: number;
   /** The finding that decided it. */
   failure?: Finding | undefined;
+  /** Of a run that lasts or has just ended. */
+  probing?: Probing;
 }
 
 interface Context extends History {
   pod: KubeObject;
   script: Script;
+  changedAt: number;
 }
 
-const endingAt = (
-  { pod, script, earlierAttempts }: Context,
+/** Of its current run, or of the one that would begin now. */
+function courseOf(
+  context: Context,
   { container, failure }: Omit<Step, 'activity'>,
-): Ending | undefined =>
-  failure?.effect === 'crash'
-    ? FAILED_HOOK
-    : endingOf(pod, container, script, earlierAttempts + restartCountOf(container));
+): { ending: Ending | undefined; probing: Probing } {
+  const { pod, script, now, earlierAttempts } = context;
+  const attempt = earlierAttempts + restartCountOf(container);
+  const isUnhealthy = script.behavior === 'unhealthy' && isChosen(script, container) && attempt < script.failures;
+  const probing = probeContainer(context, container, { isUnhealthy, neverStarts: failure?.effect === 'never-started' });
+  if (failure?.effect === 'crash') return { ending: FAILED_HOOK, probing };
+  const ending = endingOf(pod, container, script, attempt);
+  if (!isUnhealthy) return { ending, probing };
+  // Only a probe ends an unhealthy run.
+  const after = probing.endsAt - startOf(container, now) || ending!.after;
+  return { ending: after === Infinity ? undefined : { ...ending!, after }, probing };
+}
 
 /** A container that is not held: it waits out a back-off, runs, or has exited. */
 function runContainer(context: Context, found: Container, failure: Finding | undefined): Step {
-  const { pod, script, now, submittedAt, loopRestarts } = context;
+  const { pod, now, submittedAt, loopRestarts } = context;
   const exited = found.interruption ? undefined : exitOf(at(found.before, 'state'));
   if (exited !== undefined && !restartsAfter(pod, found, exited.exitCode))
     return { container: found, activity: { state: 'exited', exit: exited } };
   const container = exited ? { ...found, interruption: exited } : found;
   const step = { container, failure };
-  const ending = endingAt(context, step);
+  const { ending, probing } = courseOf(context, step);
   const restarts = ending !== undefined && restartsAfter(pod, container, ending.exit.exitCode);
   const minRestarts = restarts && ending.repeats ? loopRestarts : 0;
   if (isCrashing(container.before) && container.interruption === undefined) {
@@ -73,13 +88,13 @@ function runContainer(context: Context, found: Container, failure: Finding | und
   const moment = Math.max(startedAt + MOMENT_MS, submittedAt + VISIBLE_MS);
   const due = ending === undefined ? Infinity : ending.after === undefined ? moment : startedAt + ending.after;
   if (ending !== undefined && now >= due) {
-    if (!restarts) return { ...step, activity: { state: 'exited', exit: ending.exit } };
+    if (!restarts) return { ...step, probing, activity: { state: 'exited', exit: ending.exit } };
     const retry = minRestarts > 0 ? Infinity : timeOf(stamp(now)) + BACKOFF_MS;
-    return { ...step, activity: { state: 'crashed', exit: ending.exit, minRestarts }, due: retry };
+    return { ...step, probing, activity: { state: 'crashed', exit: ending.exit, minRestarts }, due: retry };
   }
-  const isUnready = failure !== undefined || (script.behavior === 'unready' && isChosen(script, container));
-  const ready = !isUnready && (container.role === 'main' || container.role === 'sidecar');
-  return { ...step, activity: { state: 'running', started: failure?.effect !== 'never-started', ready }, due };
+  const ready = probing.ready && failure === undefined && (container.role === 'main' || container.role === 'sidecar');
+  const activity = { state: 'running', started: probing.startedAt <= now, ready } as const;
+  return { ...step, probing, activity, due: Math.min(due, probing.due) };
 }
 
 /** `since` is when the kubelet came to this container. */
@@ -128,7 +143,9 @@ function inOrder(context: Context, containers: readonly Container[], { holds, fa
     const step = isInHook ? { ...waiting, due: hookEnd } : started;
     isHeld ||= isInHook || holdsOthers(step);
     const finishedAt = at(before, 'state', 'terminated', 'finishedAt') ?? stamp(now);
-    since = role === 'init' ? Math.max(since, timeOf(finishedAt)) : hookEnd;
+    const isAwaited = role === 'sidecar' && container.spec.startupProbe !== undefined;
+    const startedAt = isAwaited ? Math.min(step.probing?.startedAt ?? 0, now) : 0;
+    since = role === 'init' ? Math.max(since, timeOf(finishedAt)) : Math.max(hookEnd, startedAt);
     return step;
   });
 }
@@ -154,13 +171,9 @@ function hasEnded(steps: readonly Step[]): boolean {
 }
 
 function stopped(step: Step): Step {
-  const { container, activity, failure } = step;
+  const { activity, due: _, ...rest } = step;
   if (activity.state === 'waiting') return step;
-  return {
-    container,
-    failure,
-    activity: { state: 'exited', exit: activity.state === 'running' ? COMPLETED : activity.exit },
-  };
+  return { ...rest, activity: { state: 'exited', exit: activity.state === 'running' ? COMPLETED : activity.exit } };
 }
 
 export function planContainers(
@@ -169,7 +182,8 @@ export function planContainers(
   verdict: Verdict,
   history: History,
 ): { steps: Step[]; hasRestartedAll: boolean } {
-  const context = { ...history, pod, script: scriptOf(pod) };
+  const known = { ...history, pod, script: scriptOf(pod) };
+  const context = { ...known, changedAt: timeOf(failingProbes(known)?.lastProbeTime) };
   const first = inOrder(context, containers, verdict);
   const hasRestartedAll = first.some(restartsAll);
   const steps = hasRestartedAll ? inOrder(context, containers.map(interrupted), verdict) : first;

@@ -14,6 +14,9 @@ import { isServer, restartsAfter } from './restarts.ts';
 /** Owners are spread over 256 notes, each of which keeps the latest. */
 const OWNERS_PER_NOTE = 32;
 
+/** An unhealthy container hangs, so it does not react to SIGTERM. */
+export const KILLED: Exit = { exitCode: 137, reason: 'Error' };
+
 export interface Ending {
   exit: Exit;
   /** How long the run lasts. Undefined for a moment. */
@@ -27,6 +30,7 @@ export const isChosen = ({ containers }: Script, { name, role }: Container): boo
 
 function failureOf({ behavior, exitCode }: Script): Exit | undefined {
   if (behavior === 'oom') return { exitCode: 137, reason: 'OOMKilled' };
+  if (behavior === 'unhealthy') return KILLED;
   return behavior === 'fail' ? { exitCode, reason: 'Error' } : undefined;
 }
 

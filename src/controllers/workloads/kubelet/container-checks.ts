@@ -122,17 +122,19 @@ function userCheck(subject: Subject): Check {
   );
 }
 
+/** The port name of a probe or hook, if its container has no such port. */
+export function unknownPort(container: JsonObject, handler: JsonValue | undefined): string | undefined {
+  const port = at(handler, 'httpGet', 'port') ?? at(handler, 'tcpSocket', 'port');
+  return typeof port === 'string' && !objects(container.ports).some(({ name }) => name === port) ? port : undefined;
+}
+
 function* portChecks({ container: spec }: Subject): Generator<Check> {
   const container = text(spec.name);
-  const unknownPort = (handler: JsonValue | undefined): string | undefined => {
-    const port = at(handler, 'httpGet', 'port') ?? at(handler, 'tcpSocket', 'port');
-    return typeof port === 'string' && !objects(spec.ports).some(({ name }) => name === port) ? port : undefined;
-  };
   const hook = at(spec, 'lifecycle', 'postStart');
-  if (at(hook, 'tcpSocket') !== undefined || unknownPort(hook) !== undefined)
+  if (at(hook, 'tcpSocket') !== undefined || unknownPort(spec, hook) !== undefined)
     yield { reason: 'FailedPostStartHook', message: 'PostStartHook failed', effect: 'crash', container };
   for (const [field, type, effect] of PROBES) {
-    const port = unknownPort(spec[field]);
+    const port = unknownPort(spec, spec[field]);
     if (port === undefined) continue;
     const message = `${type} probe errored and resulted in unknown state: strconv.Atoi: parsing "${port}": invalid syntax`;
     yield { reason: 'Unhealthy', message, effect, container };

@@ -40,6 +40,7 @@ export async function historyOf(cluster: ControllerClient, pod: KubeObject, { fa
     submittedAt: timeOf(isOfJob ? job?.metadata.creationTimestamp : creationTimestamp),
     earlierAttempts: isDeleting(pod) ? 0 : await earlierAttempts(cluster, pod, job),
     loopRestarts: loopRestartsOf(job),
+    keepsProbeTimes: cluster.connection.config.strictSimulation,
     now: cluster.now,
   };
 }

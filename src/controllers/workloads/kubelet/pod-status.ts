@@ -2,6 +2,7 @@
 
 import { isDeleting, isTerminal, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { lineOf, type Problem, SANDBOX_READY, WARNINGS } from '../../../apiserver/resources/pod-warnings.ts';
+import { scriptOf } from '../../../apiserver/resources/simulation/script.ts';
 import { at, int, mapOf, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { compareText } from '../../../util/go-strings.ts';
@@ -9,6 +10,7 @@ import { firstByKey } from '../../../util/lists.ts';
 import { conditionsOf, stamp, timeOf, withCondition } from '../nodes/objects.ts';
 import { type History, planContainers, type Step, sleepOf } from './activities.ts';
 import { COMPLETED, type Container, containerStatus, type Exit, podContainers, stoppedStatus } from './containers.ts';
+import { FAILING_PROBES, failingProbes } from './probes.ts';
 import { afterResize, podLevelStatus } from './resize.ts';
 import { isServer } from './restarts.ts';
 import type { Verdict } from './verdict.ts';
@@ -83,7 +85,7 @@ function podConditions(
   pod: KubeObject,
   phase: string,
   containers: readonly Reported[],
-  { verdict: { holds, warnings }, resize, now }: Situation,
+  { verdict: { holds, warnings }, resize, now, keepsProbeTimes }: Situation,
   hasRestartedAll: boolean,
 ): JsonObject[] {
   const ready = containersReady(phase, containers);
@@ -94,6 +96,7 @@ function podConditions(
     Ready: ready === TRUE ? gatesReady(pod) : ready,
     ContainersReady: ready,
     PodScheduled: TRUE,
+    [FAILING_PROBES]: failingProbes({ pod, script: scriptOf(pod), now, keepsProbeTimes }),
     PodResizePending: resize && { ...TRUE, ...resize },
     ...(hasRestartedAll && { AllContainersRestarting: { status: 'False' } }),
     ...(warnings && { [WARNINGS]: warnings[0] && { ...TRUE, reason: warnings[0].reason, message: listed(warnings) } }),

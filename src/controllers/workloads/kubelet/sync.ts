@@ -45,7 +45,7 @@ import { rejectedOwners, rejectPod } from './rejections.ts';
 import { addressesOf, freeHosts, isAdmitted, type Resident, readResidents } from './residents.ts';
 import { isResizing } from './resize.ts';
 import { checkPod, skipsChecks, type Verdict } from './verdict.ts';
-import { preemptPod, runPod, writeStatus } from './writes.ts';
+import { preemptPod, resumeKeptPod, runPod, writeStatus } from './writes.ts';
 
 const NO_ADDRESS = sandboxFailure('no IP addresses available: a simulated node has 253');
 
@@ -182,6 +182,8 @@ export async function syncSimulatedPods(cluster: ControllerClient, item: string)
   if (pod === undefined || node === undefined || !isSimulated(node)) return 'done';
   // The kubelet of an unreachable node does nothing, so its deleted pods stay Terminating.
   if (readinessOf(node) === 'Unknown') return 'done';
-  const isLeftAlone = subnetOf(node) === undefined || pod.metadata.annotations?.[SIMULATE] === 'keep';
-  return isLeftAlone && !isDeleting(pod) ? 'done' : syncPod(cluster, pod, node);
+  if (isDeleting(pod)) return syncPod(cluster, pod, node);
+  if (subnetOf(node) === undefined) return 'done';
+  if (pod.metadata.annotations?.[SIMULATE] === 'keep') return resumeKeptPod(cluster, pod).then(() => 'done');
+  return syncPod(cluster, pod, node);
 }

@@ -11,12 +11,13 @@ import {
   WORKLOAD,
   workloadOf,
 } from '../../../apiserver/resources/pod-warnings.ts';
-import { at, condition, objects } from '../../../machinery/api/fields.ts';
+import { STOPPED_REASON } from '../../../apiserver/resources/simulation/stopped.ts';
+import { at, condition, mapOf, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { tryWrite } from '../../runtime/write.ts';
-import { conditionsOf } from '../nodes/objects.ts';
+import { conditionsOf, withCondition } from '../nodes/objects.ts';
 import { pods } from '../pods.ts';
 import type { Step } from './activities.ts';
 import { podLabel } from './container-checks.ts';
@@ -46,6 +47,14 @@ export async function writeStatus(
     // A deletion cannot be taken back, so no newer state of the pod could speak against this.
     if (isDeleting(pod) && !isShutDown(pod)) await cluster.delete(pods, pod, { gracePeriodSeconds: 0 }, []);
   });
+}
+
+/** A pod that keeps its status gets back what a stop of the simulation took. */
+export async function resumeKeptPod(cluster: ControllerClient, pod: KubeObject): Promise<void> {
+  const { reason, message: _, ...ready } = condition(conditionsOf(pod), 'Ready') ?? {};
+  if (reason !== STOPPED_REASON) return;
+  const conditions = withCondition(conditionsOf(pod), { ...ready, status: 'True' }, cluster.now);
+  await writeStatus(cluster, pod, { ...mapOf(pod.status), conditions });
 }
 
 export async function preemptPod(cluster: ControllerClient, { id }: Resident, situation: Situation): Promise<void> {
@@ -98,9 +107,9 @@ async function recordChanges(
   const [held, warned] = [problemLines(pod, SANDBOX_READY), problemLines(pod, WARNINGS)];
   for (const finding of distinct([
     ...holds.filter((one) => !held.includes(lineOf(one))),
-    ...steps.flatMap((step) => [...failureEvents(step), ...backOffEvents(pod, step)]),
+    ...steps.flatMap((step) => [...failureEvents(step), ...(step.probing?.events ?? []), ...backOffEvents(pod, step)]),
   ]))
-    await warn(cluster, pod, eventOf(pod, finding));
+    await (finding.reason === 'Killing' ? inform : warn)(cluster, pod, eventOf(pod, finding));
   if (warnings === undefined) return;
   const annotations = { [WORKLOAD]: workloadOf(pod) };
   for (const finding of warnings.filter((one) => !warned.includes(lineOf(one))))

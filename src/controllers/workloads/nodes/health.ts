@@ -3,6 +3,7 @@
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { readinessOf, taintsOf } from '../../../apiserver/resources/controlled.ts';
 import { NOT_READY, UNREACHABLE } from '../../../apiserver/resources/node-conditions.ts';
+import { isStopped } from '../../../apiserver/resources/simulation/stopped.ts';
 import { condition, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated } from '../../../machinery/meta/simulation.ts';
@@ -56,7 +57,8 @@ export function healthOf(node: KubeObject): Health {
     zone: `${place('region')}/${place('zone')}`,
     simulated: isSimulated(node),
     counts: labels['node.kubernetes.io/exclude-disruption'] === undefined,
-    readiness: readinessOf(node),
+    // It is about to resume, and a taint could evict its pods first.
+    readiness: isSimulated(node) && isStopped(node) ? 'True' : readinessOf(node),
     taints: taints.map(({ key }) => text(key)),
   };
 }

@@ -3,7 +3,7 @@
 import { familiesOf } from '../../../apiserver/config/fields/pod-ranges.ts';
 import type { Config } from '../../../apiserver/config/index.ts';
 import { readinessOf } from '../../../apiserver/resources/controlled.ts';
-import { mapOf, text } from '../../../machinery/api/fields.ts';
+import { condition, mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { PATCH_VERSIONS, type Release } from '../../../machinery/api/releases.ts';
 import {
@@ -37,6 +37,10 @@ export const healthyConditions = (before: JsonObject[], now: number): JsonObject
       withCondition(conditions, { type, status, reason, message, lastHeartbeatTime: stamp(now) }, now),
     before,
   );
+
+/** After a stop. A pressure that a user has set stays. */
+export const resumedConditions = (before: JsonObject[], now: number): JsonObject[] =>
+  healthyConditions(before, now).map((one) => (one.type !== 'Ready' && condition(before, text(one.type))) || one);
 
 export const kubeletVersion = (release: Release): string => `v${PATCH_VERSIONS[release]}`;
 

@@ -5,6 +5,7 @@ import type { Config } from '../../../apiserver/config/index.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { KUBELET } from '../../../apiserver/resources/pod-warnings.ts';
+import { isStopped } from '../../../apiserver/resources/simulation/stopped.ts';
 import { at, condition, mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import {
@@ -27,7 +28,7 @@ import { tryWrite, writeAll } from '../../runtime/write.ts';
 import { isRenewed } from '../standby.ts';
 import { syncMetricsRole } from './metrics-role.ts';
 import { assignSubnets, type Candidate } from './node-subnets.ts';
-import { generatedNode, healthyConditions, kubeletVersion, registered } from './node-template.ts';
+import { generatedNode, healthyConditions, kubeletVersion, registered, resumedConditions } from './node-template.ts';
 import { conditionsOf, nodes, stamp, timeOf, withCondition } from './objects.ts';
 
 /** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
@@ -42,6 +43,7 @@ interface Summary extends Candidate {
   /** The kubelet's version, of a generated node. */
   version: string | undefined;
   ready: { reason: string; heartbeatAt: number };
+  isStopped: boolean;
   isCopied: boolean;
   isDeleting: boolean;
   isSimulated: boolean;
@@ -60,6 +62,7 @@ function summarize(node: KubeObject): Summary | undefined {
       reason: ready === undefined ? 'NodeStatusNeverUpdated' : text(ready.reason),
       heartbeatAt: timeOf(ready?.lastHeartbeatTime),
     },
+    isStopped: isStopped(node),
     isCopied: isCopiedNode(node),
     isDeleting: isDeleting(node),
     isSimulated: isSimulated(node),
@@ -76,8 +79,8 @@ const limitOf = ({ limits }: Config): number => Math.min(limits?.simulatedNodes 
 type Write = (node: KubeObject) => Promise<void>;
 
 /** A condition that a user has set stays, so that failures can be simulated. So does that of a copied node. */
-const hasRecovered = ({ ready: { reason }, isCopied }: Summary): boolean =>
-  reason === OVER_LIMIT || (!isCopied && ['NodeStatusUnknown', 'NodeStatusNeverUpdated'].includes(reason));
+const hasRecovered = ({ ready: { reason }, isCopied, isStopped }: Summary): boolean =>
+  isStopped || reason === OVER_LIMIT || (!isCopied && ['NodeStatusUnknown', 'NodeStatusNeverUpdated'].includes(reason));
 
 function statusReport(
   cluster: ControllerClient,
@@ -99,7 +102,8 @@ function statusReport(
       ...mapOf(node.status),
       ...(isOutdated && { nodeInfo: { kubeletVersion: version } }),
     } as JsonObject;
-    if (hasRecovered(summary)) status.conditions = healthyConditions(conditionsOf(node), now);
+    if (isStopped(node)) status.conditions = resumedConditions(conditionsOf(node), now);
+    else if (hasRecovered(summary)) status.conditions = healthyConditions(conditionsOf(node), now);
     else if (owesHeartbeat)
       status.conditions = conditionsOf(node).map((one) => ({ ...one, lastHeartbeatTime: stamp(now) }));
     const metadata =

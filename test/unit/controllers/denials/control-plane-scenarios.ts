@@ -179,6 +179,15 @@ export const controlPlaneScenarios: Record<Exclude<ControlLoop['name'], Workload
       ],
     ],
   },
+  'stopped-nodes': {
+    steps: [
+      [
+        pod('p', { nodeName: 'n' }),
+        patch(`${NS}/pods/p/status`, { status: { conditions: [{ type: 'Ready', status: 'True' }] } }),
+        create(NODES, 'n', {}, { labels: { 'gunwale.dev/simulated': 'true' } }),
+      ],
+    ],
+  },
   namespace: namespaces,
   serviceaccount: namespaces,
   'root-ca-cert-publisher': namespaces,

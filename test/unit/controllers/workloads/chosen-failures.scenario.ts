@@ -125,7 +125,7 @@ test.each([
   [script('fail', { 'exit-code': '0' }), 'must be a number from 1 to 255'],
   [script('oom', { 'exit-code': '3' }), 'needs gunwale.dev/simulate: fail'],
   [script('fail', { failures: '101' }), 'must be a number from 0 to 100'],
-  [script('', { failures: '1' }), 'needs gunwale.dev/simulate: fail, oom or fail-pull'],
+  [script('', { failures: '1' }), 'needs gunwale.dev/simulate: fail, oom, fail-pull or unhealthy'],
   [script('fail', { container: 'c, other' }), 'must name containers'],
 ])('%j holds the pod, and its writer is told', async (metadata, message) => {
   const body = JSON.stringify({ metadata: { name: 'p', ...metadata }, spec: template().spec });

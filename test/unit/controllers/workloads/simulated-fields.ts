@@ -104,6 +104,9 @@ export const HONORED: Record<string, string[]> = {
     'PodResourceClaim.name|resourceClaimName',
     'PersistentVolumeClaimVolumeSource.claimName',
   ],
+  [`${KUBELET}/probes.ts`]: [
+    'Probe.initialDelaySeconds|periodSeconds|successThreshold|failureThreshold|terminationGracePeriodSeconds',
+  ],
   [`${KUBELET}/activities.ts`]: ['Lifecycle.postStart|preStop', 'LifecycleHandler.sleep', 'SleepAction.seconds'],
   [`${KUBELET}/restarts.ts`]: [
     'PodSpec.restartPolicy',
@@ -183,9 +186,9 @@ export const WITHOUT_EFFECT: Record<string, string[]> = {
     'ObjectFieldSelector.apiVersion',
     'FileKeySelector.key|path',
   ],
-  'No probe or hook is sent to a container, so each passes at once. `gunwale.dev/simulate: unready` fails a readiness probe':
+  'No probe or hook is sent to a container, so each passes unless an [annotation](simulated-nodes.md#probes) fails it. The delays, periods and thresholds of probes count only with `--strict-simulation`':
     [
-      'Probe.exec|grpc|initialDelaySeconds|periodSeconds|timeoutSeconds|successThreshold|failureThreshold|terminationGracePeriodSeconds',
+      'Probe.exec|grpc|timeoutSeconds',
       'LifecycleHandler.exec',
       'HTTPGetAction.host|httpHeaders|path|scheme|protocol',
       'TCPSocketAction.host',
