@@ -1,3 +1,4 @@
+import { markerOperation, syncedFor } from '../../../../src/apiserver/bootstrap/marker.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { PODS } from '../objects.ts';
 import { Cluster } from '../support.ts';
@@ -28,7 +29,7 @@ export const revisionOf = async (cluster: Cluster): Promise<number> =>
 
 /** Makes the controllers look at every object again, as after a handover. */
 export async function lookAgain(cluster: Cluster): Promise<void> {
-  const { workloadControllers, simulatedNodes } = cluster.connection.config;
-  await cluster.restart({ workloadControllers: false, simulatedNodes: 0 });
-  await cluster.restart({ workloadControllers, simulatedNodes });
+  const { workloads: _, ...synced } = syncedFor(cluster.connection.config);
+  await cluster.keyspace.propose({ conditions: [], operations: [markerOperation(synced)] });
+  await cluster.restart();
 }
