@@ -27,11 +27,22 @@ function mixed(value: number): number {
   return Math.imul(spread ^ (spread >>> 13), 0xc2b2ae35) >>> 0;
 }
 
-function byCookie({ name, attributes }: { name: string; attributes: string }, { headers }: PodRequest): Affinity {
-  const ids = cookieValues(headers.cookie, name)
+const podsInCookie = (name: string, { headers }: PodRequest): string[] =>
+  cookieValues(headers.cookie, name)
     .flatMap((value) => value.split('.'))
     .filter((id) => /^[a-z0-9]{1,7}$/.test(id))
     .slice(0, MAX_PODS_IN_COOKIE);
+
+/** Whether the route's affinity cookie names one of the endpoints. */
+export function hasSessionAt({ options }: Route, endpoints: readonly Endpoint[], request: PodRequest): boolean {
+  if (options.affinityCookie === undefined) return false;
+  spend(RANK_STEPS * endpoints.length);
+  const ids = podsInCookie(options.affinityCookie.name, request);
+  return endpoints.some((endpoint) => ids.includes(idOf(endpoint)));
+}
+
+function byCookie({ name, attributes }: { name: string; attributes: string }, request: PodRequest): Affinity {
+  const ids = podsInCookie(name, request);
   return {
     rank(endpoint) {
       const position = ids.indexOf(idOf(endpoint));

@@ -44,6 +44,8 @@ export interface Options {
   hashBy: string | undefined;
   servesUnprotected: boolean;
   canary: Canary | undefined;
+  /** Each host also stands for itself with or without `www.`. That name is not served, but redirects to it are kept. */
+  hasWwwTwin: boolean;
 }
 
 /** Returns what is wrong with a value. */
@@ -255,6 +257,7 @@ export function readAnnotations(ingress: KubeObject): Unhonored & { options: Opt
     hashBy: reader.readTemplate('upstream-hash-by', template(ANY, 'text without spaces')),
     servesUnprotected: reader.isOn(SERVE_UNPROTECTED),
     canary: canaryOf(reader),
+    hasWwwTwin: TRUE.test(trimmed(ingress.metadata.annotations?.[`${NGINX}from-to-www-redirect`] ?? '')),
   };
   reader.reportRest();
   return { ...reader.found, options };

@@ -19,6 +19,7 @@ import { type ClientRequest, isWebSocket } from '../request/client-request.ts';
 import { type Affinity, affinityOf } from './affinity.ts';
 import { balance } from './balancer.ts';
 import { Budget } from './budgets.ts';
+import { choosesCanary, viaCanary } from './canary-choice.ts';
 import { ANONYMOUS_HEADER, dropForeignCookies } from './headers.ts';
 import { openLink, requireLink, type Visit } from './links.ts';
 import { overloaded, Page, unknownHost } from './page.ts';
@@ -76,6 +77,8 @@ interface Admitted extends Found {
   url: URL;
   bundle: PolicyBundle;
   budget: Budget;
+  /** A probe says whether it is for the route's canary. */
+  toCanary?: boolean;
 }
 
 const lengthOf = (headers: Iterable<[string, string]>): number =>
@@ -102,11 +105,21 @@ function requireNoProtection(cause: string | undefined): void {
   throw new Page(403, `This Ingress is not served, because ${cause}. ${remedy}`);
 }
 
+/** Undefined unless the request goes to the canary. */
+function canaryMatch({ routes, toCanary }: Admitted, match: Match | undefined, request: PodRequest): Match | undefined {
+  const canary = match && viaCanary(routes, match.route);
+  if (canary === undefined || !(toCanary ?? choosesCanary(match!.route, canary, routes.services, request)))
+    return undefined;
+  return { ...match!, route: canary.route };
+}
+
 /** Does all work that rules and annotations program, without waiting, so that one meter bounds it. */
-function decide(found: Found, url: URL, given: PodRequest, isPublic: boolean): Decision {
+function decide(found: Admitted, url: URL, given: PodRequest, isPublic: boolean): Decision {
   const { routes, site } = found;
-  const [match, target] = matchFor(found, url, given.target);
-  if (isPublic) requireNoProtection(protectionOf(routes, site, target.matched, match, url.hostname));
+  const [primary, target] = matchFor(found, url, given.target);
+  const match = canaryMatch(found, primary, given) ?? primary;
+  for (const one of new Set([primary, match]))
+    if (isPublic) requireNoProtection(protectionOf(routes, site, target.matched, one, url.hostname));
   const root = target.matched === '/' ? appRootOf(routes, site) : undefined;
   if (root !== undefined)
     return { route: undefined, headers: {}, destination: { status: 302, location: `https://${url.host}${root}` } };
@@ -162,14 +175,14 @@ export class IngressProxy {
     const { config, keyspace } = this.#deps;
     const domain = servedDomain(config);
     if (domain === undefined) return [];
-    const visit = async (label: string, request: ClientRequest): Promise<Response> => {
+    const visit = async ({ label, toCanary }: Example, request: ClientRequest): Promise<Response> => {
       const bundle = await policyFor(this.#uid, keyspace(this.#uid));
       const admitted = this.#admitted(request, new URL(request.url), bundle, await this.#routes.find(label));
-      return this.#respond(admitted, request.url.length);
+      return this.#respond({ ...admitted, toCanary }, request.url.length);
     };
     try {
       const examples = await this.#examples(ingress, domain);
-      const probes = examples.map((one) => probeOf(one, signal, (request) => visit(one.label, request)));
+      const probes = examples.map((one) => probeOf(one, signal, (request) => visit(one, request)));
       return (await Promise.all(probes)).flat();
     } catch (error) {
       if (!(error instanceof Page)) throw error;

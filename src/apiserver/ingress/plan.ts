@@ -45,6 +45,7 @@ export interface Route {
 
 export interface Plan {
   role: Route['role'];
+  options: Options;
   routes: Route[];
   defaultRoute: Route | undefined;
   protection: string | undefined;
@@ -92,7 +93,13 @@ export function serviceNamesOf(ingress: KubeObject): string[] {
 export const isRewritten = (path: string, { rewriteTarget }: Options): boolean =>
   rewriteTarget !== undefined && path !== '' && path !== utf8Bytes(rewriteTarget);
 
-export const shownPath = ({ path }: Route): string => JSON.stringify(utf8Text(path.slice(0, MAX_SHOWN_LENGTH)));
+const shownPath = ({ path }: Route): string => JSON.stringify(utf8Text(path.slice(0, MAX_SHOWN_LENGTH)));
+
+export const shownRoute = (route: Route): string =>
+  route.path === '' ? 'the default backend' : `path ${shownPath(route)}`;
+
+export const routesOf = ({ routes, defaultRoute }: Pick<Plan, 'routes' | 'defaultRoute'>): Route[] =>
+  defaultRoute ? [...routes, defaultRoute] : routes;
 
 const pathProblem = (route: Route, why: string): Problem => ({
   reason: 'InvalidPath',
@@ -175,7 +182,7 @@ export function planIngress(object: KubeObject, services: Services, meter?: Work
   const invalid = regexProblems(routes, meter);
   const problems = [
     ...protections.map((subject) => protectionProblem(subject, options.servesUnprotected)),
-    ...backendProblems(defaultRoute ? [...routes, defaultRoute] : routes, services),
+    ...backendProblems(routesOf({ routes, defaultRoute }), services),
     ...invalid,
     ...literalProblems(routes),
     ...unhonored.flatMap((one) => one.problems),
@@ -184,5 +191,5 @@ export function planIngress(object: KubeObject, services: Services, meter?: Work
   // Without its pattern, it is unknown which paths are protected.
   const protectsHosts =
     protection !== undefined && (role === 'master' || invalid.length > 0 || protections.some(coversHost));
-  return { role, routes, defaultRoute, protection, protectsHosts, problems: bounded(problems) };
+  return { role, options, routes, defaultRoute, protection, protectsHosts, problems: bounded(problems) };
 }

@@ -1,17 +1,20 @@
 /** Chooses the visits that show whether the backends of an Ingress respond, and reduces each to its status. */
 import type { Probe } from '../../machinery/meta/probes.ts';
+import { spend } from '../../util/work-meter.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { Page, SimulatedPage } from './page.ts';
+import { viaCanary } from './canary-choice.ts';
+import { endpointsOf, Page, SimulatedPage } from './page.ts';
 import { exampleOf } from './patterns.ts';
 import type { Route } from './plan.ts';
 import { leadsToPods } from './reachable.ts';
 import { appRootOf } from './rewrites.ts';
 import type { NamespaceRoutes } from './routes.ts';
 import { routeFor, type Site } from './rules.ts';
-import { backendKey } from './services.ts';
+import { type Backend, backendKey } from './services.ts';
 import { escapePath, parseTarget } from './target.ts';
 
 const MAX_PROBES = 10;
+const ROUTE_STEPS = 50;
 export const PROBE_MS = 10_000;
 export const PROBE_AGENT = 'gunwale-probe';
 
@@ -19,6 +22,7 @@ export interface Example {
   service: string;
   label: string;
   url: URL;
+  toCanary: boolean;
 }
 
 /** Escaped. The last serves where the others are redirected, or belong to an exact rule. */
@@ -39,29 +43,46 @@ function leadsTo(routes: NamespaceRoutes, site: Site, url: URL, route: Route): b
   }
 }
 
-function exampleFor(routes: NamespaceRoutes, route: Route, domain: string): Example | undefined {
-  const labels = routes.labels.get(route.ingress)!;
-  for (const label of route.path === '' ? labels.values() : [labels.get(route.host)!]) {
+/** A backend of the probed Ingress, and a route that leads there. For a canary, that is its primary's. */
+interface Way {
+  route: Route;
+  backend: Backend;
+  toCanary: boolean;
+}
+
+function wayOf(routes: NamespaceRoutes, ingress: string, route: Route): Way | [] {
+  const canary = leadsToPods(route) ? viaCanary(routes, route) : undefined;
+  if (canary?.ingress === ingress) return { route, backend: canary.route.backend, toCanary: true };
+  if (route.ingress !== ingress || !leadsToPods(route)) return [];
+  const isReady = (backend: Backend): boolean => !(endpointsOf(routes.services, backend) instanceof Page);
+  const isReplaced = canary?.rules.weight === 1 && isReady(canary.route.backend) && isReady(route.backend);
+  return isReplaced ? [] : { route, backend: route.backend, toCanary: false };
+}
+
+function exampleFor(routes: NamespaceRoutes, ingress: string, way: Way, domain: string): Example | undefined {
+  const [{ route, backend, toCanary }, labels] = [way, routes.labels.get(ingress)!];
+  for (const label of route.path === '' ? labels.values() : [labels.get(route.host) ?? []].flat()) {
     const site = routes.sites.get(label)!;
     const url = pathsToTry(route, appRootOf(routes, site))
       .map((path) => new URL(`https://${label}.${domain}${path}`))
       .find((one) => leadsTo(routes, site, one, route));
-    if (url !== undefined) return { service: route.backend.service, label, url };
+    if (url !== undefined) return { service: backend.service, label, url, toCanary };
   }
   return undefined;
 }
 
-/** One for each backend, to the shortest path that leads there by a route of this Ingress. Call it under a meter. */
+/** One for each backend of the Ingress, to the shortest path that leads there. Call it under a meter. */
 export function* examplesOf(routes: NamespaceRoutes, ingress: string, domain: string): Generator<Example> {
   const defaultRoute = routes.sites.values().find((site) => site.ingress === ingress)?.defaultRoute;
   const all = [defaultRoute ?? [], ...routes.paths.values()].flat();
-  const own = all.filter((route) => route.ingress === ingress && leadsToPods(route));
+  spend(ROUTE_STEPS * all.length);
+  const ways = all.flatMap((route) => wayOf(routes, ingress, route));
   const done = new Set<string>();
-  for (const route of own.sort((a, b) => a.path.length - b.path.length)) {
-    const example = done.has(backendKey(route.backend)) ? undefined : exampleFor(routes, route, domain);
+  for (const way of ways.sort((a, b) => a.route.path.length - b.route.path.length)) {
+    const example = done.has(backendKey(way.backend)) ? undefined : exampleFor(routes, ingress, way, domain);
     if (example === undefined) continue;
     yield example;
-    if (done.add(backendKey(route.backend)).size === MAX_PROBES) return;
+    if (done.add(backendKey(way.backend)).size === MAX_PROBES) return;
   }
 }
 

@@ -3,11 +3,10 @@ import { asciiLowerCase } from '../../machinery/meta/ingress.ts';
 import { spend } from '../../util/work-meter.ts';
 import { REDIRECTING_TARGET } from './annotations.ts';
 import { isRewritten, type Route } from './plan.ts';
-import type { Match, Rules, Site } from './rules.ts';
+import { AUTHORITY } from './redirect-hosts.ts';
+import { hostlessRoutes, type Match, type Rules, type Site } from './rules.ts';
 import { escapeArgument, escapePath, type PodRequest, requireOneReading } from './target.ts';
 import { expand, requireWithinLimit } from './variables.ts';
-
-const AUTHORITY = /^(?:https?:)?\/\/([^/?#\\@:]*)(?::\d*)?(?=[/?#]|$)/i;
 
 /** For each character of a capture that is escaped. */
 const ESCAPE_STEPS = 20;
@@ -73,9 +72,9 @@ export function replacementOf({ options: { proxyRedirect } }: Route, request: Po
 }
 
 /** `app-root` holds for its host, also where no rule matches the root. */
-export function appRootOf({ paths }: Rules, { host, ingress, defaultRoute }: Site): string | undefined {
-  const routes = (paths.get(host) ?? []).filter((route) => host !== '' || route.ingress === ingress);
-  const root = [...routes, defaultRoute].find((route) => route?.options.appRoot !== undefined)?.options.appRoot;
+export function appRootOf(rules: Rules, site: Site): string | undefined {
+  const routes = site.host === '' ? hostlessRoutes(rules, site) : (rules.paths.get(site.host) ?? []);
+  const root = [...routes, site.defaultRoute].find((route) => route?.options.appRoot !== undefined)?.options.appRoot;
   return root === '/' ? undefined : root;
 }
 
@@ -90,13 +89,16 @@ export interface Place {
   replacement: { from: string; to: string } | undefined;
 }
 
-/** The generated name that stands for a host of the visitor's or the route's Ingress, or that is such a name. */
-function authorityFor({ rules, site, route, domain, host }: Place, hostname: string): string | undefined {
-  if (hostname === site.host || hostname === host.split(':')[0]) return host;
+/** The generated name that stands for a host of the namespace, or that is such a name. */
+function authorityFor({ rules, site, route, domain, host }: Place, given: string): string | undefined {
+  const visited = host.split(':')[0]!;
+  if (given === site.host || given === visited) return host;
+  // As in `www.$host`.
+  const hostname = site.host && given.endsWith(`.${visited}`) ? given.slice(0, -visited.length) + site.host : given;
   const [first = ''] = hostname.split('.');
   const isGenerated = hostname === `${first}.${domain.split(':')[0]}` && rules.sites.has(first);
   const ofRule = [site, route].map((one) => rules.labels.get(one.ingress)?.get(hostname)).find(Boolean);
-  const label = isGenerated ? first : ofRule;
+  const label = isGenerated ? first : (ofRule ?? rules.redirectHosts.get(hostname)?.label);
   return label && `${label}.${domain}`;
 }
 
@@ -109,7 +111,7 @@ function keptLocation(place: Place, given: string): string {
   return authority ? `https://${authority}${rest.startsWith('/') ? '' : '/'}${rest}` : location;
 }
 
-/** Redirects to the chart's own hosts, to plain HTTP or to the pod's port stay on the generated names. */
+/** Redirects to the namespace's own hosts, to plain HTTP or to the pod's port stay on the generated names. */
 export function keepRedirects(headers: Headers, place: Place): void {
   const location = headers.get('location');
   if (location !== null) headers.set('location', keptLocation(place, location));

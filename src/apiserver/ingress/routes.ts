@@ -15,6 +15,7 @@ import { namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
 import { Budget } from './budgets.ts';
+import { mergeCanaries } from './canaries.ts';
 import { Page } from './page.ts';
 import { newPatternMeter } from './patterns.ts';
 import { planIngress, serviceNamesOf } from './plan.ts';
@@ -28,6 +29,8 @@ const NAMESPACES = '/registry/namespaces/';
 const PODS = '/registry/pods/';
 const CACHE_BYTES = 8 << 20;
 const ENTRY_BYTES = 2_000;
+/** For each Ingress that a canary is merged into. */
+const PRIMARY_BYTES = 40;
 /** The sites, paths, ports and endpoints of a namespace, which then fit in the cache. */
 const MAX_ITEMS = 30_000;
 /** A read that ends at the limit on bytes counts as this much work. */
@@ -80,7 +83,8 @@ function itemsIn({ services, paths, sites }: Planned): number {
 function bytesOf(value: NamespaceRoutes | Namespaces | undefined): number {
   if (value === undefined || value instanceof Map) return ITEM_BYTES * (value?.size ?? 0);
   const hostPorts = sum(value.pods.values().map((pod) => pod.hostPorts?.length ?? 0));
-  return ITEM_BYTES * (itemsIn(value) + value.pods.size) + 8 * hostPorts + value.textBytes;
+  const others = value.pods.size + value.canaries.size + value.redirectHosts.size;
+  return ITEM_BYTES * (itemsIn(value) + others) + 8 * hostPorts + value.textBytes;
 }
 
 /** An entry that the cache refused would be read for every request. */
@@ -255,14 +259,16 @@ export class Routes {
   }
 
   #plan(ingresses: KubeObject[], services: Services): Rules & Pick<Planned, 'hasSeveralNames' | 'textBytes'> {
-    const [rules, meter] = [emptyRules(), newPatternMeter()];
+    const meter = newPatternMeter();
     const steps = meter.steps;
-    let textBytes = 0;
+    const plans = new Map(ingresses.map((one) => [one.metadata.name!, planIngress(one, services, meter)]));
+    const { canaries, outcomes } = mergeCanaries(plans);
+    const rules = { ...emptyRules(), canaries };
+    let textBytes = PRIMARY_BYTES * sum(outcomes.values().map(({ primaries }) => primaries?.size ?? 0));
     for (const one of ingresses) {
-      const plan = planIngress(one, services, meter);
-      addIngress(rules, originalUidOf(this.#deps.config), one, plan);
-      const options = (plan.defaultRoute ?? plan.routes[0])?.options;
-      textBytes += JSON.stringify(options ?? '').length + sum(plan.routes.map(({ path }) => path.length));
+      const plan = plans.get(one.metadata.name!)!;
+      addIngress(rules, originalUidOf(this.#deps.config), one, plan, outcomes.get(one.metadata.name!));
+      textBytes += JSON.stringify(plan.options).length + sum(plan.routes.map(({ path }) => path.length));
     }
     spend(steps - Math.max(0, meter.steps));
     return { ...rules, textBytes, hasSeveralNames: sum(rules.labels.values().map(({ size }) => size)) > 1 };

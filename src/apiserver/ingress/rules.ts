@@ -4,16 +4,18 @@ import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
 import { trimRight } from '../../util/go-strings.ts';
 import { spend } from '../../util/work-meter.ts';
 import { labelOf, servedLabelOf } from '../config/ingress-names.ts';
+import type { Merged, Served } from './canaries.ts';
 import { addGuards, emptyGuards, type Guards, guardOf, isOrphan, wildcardOf } from './guarded-paths.ts';
 import { capturesOf, exampleOf, meterPatterns } from './patterns.ts';
 import type { Plan, Route } from './plan.ts';
+import { addRedirectHosts, type RedirectHosts } from './redirect-hosts.ts';
 import { escapePath } from './target.ts';
 
 /** To hash the names of a host, and to compare a path with a route. */
 const [HOST_STEPS, COMPARE_STEPS] = [4_000, 10];
 
 /** What one generated name stands for. */
-export interface Site extends Pick<Plan, 'defaultRoute' | 'protection'> {
+export interface Site extends Pick<Plan, 'protection'>, Omit<Served, 'routes'> {
   ingress: string;
   /** Of the rule, or empty. */
   host: string;
@@ -30,6 +32,8 @@ export interface Rules {
   /** By the name of an Ingress and the host of a rule. */
   labels: Map<string, Map<string, string>>;
   guards: Guards;
+  canaries: Merged['canaries'];
+  redirectHosts: RedirectHosts;
 }
 
 export interface Match {
@@ -42,27 +46,35 @@ export const emptyRules = (): Rules => ({
   paths: new Map(),
   labels: new Map(),
   guards: emptyGuards(),
+  canaries: new Map(),
+  redirectHosts: new Map(),
 });
 
-export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: Plan): void {
-  const [ingress, { defaultRoute, protection }] = [object.metadata.name!, plan];
+/** `served`: for a canary, what remains of its plan. */
+export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: Plan, served: Served = plan): void {
+  const [ingress, { protection }, { defaultRoute, primaries }] = [object.metadata.name!, plan, served];
   spend(HOST_STEPS * ruleHostsOf(object).length);
   const labels = new Map(ruleHostsOf(object).map((host) => [host, servedLabelOf(uid, object, host)]));
   rules.labels.set(ingress, labels);
   const hostless = labelOf(uid, object, '');
   for (const [host, label] of labels) {
-    const site = { ingress, host, defaultRoute, protection, isClaimed: false };
+    const site = { ingress, host, defaultRoute, protection, isClaimed: false, ...(primaries && { primaries }) };
     const isClaimed = label !== hostless;
     if (!isClaimed || !rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed });
     // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
     rules.sites.set(labelOf(uid, object, host), site);
   }
   addGuards(rules.guards, ingress, plan, labels);
-  for (const route of plan.routes) {
+  addRedirectHosts(rules.redirectHosts, plan, labels);
+  for (const route of served.routes) {
     if (!rules.paths.has(route.host)) rules.paths.set(route.host, []);
     rules.paths.get(route.host)!.push(route);
   }
 }
+
+/** Rules without a host belong to their Ingress and its canaries. */
+export const hostlessRoutes = ({ paths }: Rules, site: Site): Route[] =>
+  (paths.get('') ?? []).filter(({ ingress }) => ingress === site.ingress || site.primaries?.has(ingress));
 
 const literalOf = ({ path, type }: Route): string => (type === 'Exact' ? path : trimRight(path, '/'));
 
@@ -87,13 +99,14 @@ function bestMatch(routes: readonly Route[], { ingress }: Site, requested: strin
 }
 
 /**
- * Charts split one host's paths over several Ingresses, so those of a namespace are merged by host. Rules without a host
- * belong to their Ingress alone. `path`: as `Target.matched`. `hostname`: the generated name, which rules may have too.
+ * Charts split one host's paths over several Ingresses, so those of a namespace are merged by host.
+ * `path`: as `Target.matched`. `hostname`: the generated name, which rules may have too.
  */
-export function routeFor({ paths }: Rules, site: Site, path: string, hostname = site.host): Match | undefined {
+export function routeFor(rules: Rules, site: Site, path: string, hostname = site.host): Match | undefined {
+  const { paths } = rules;
   const named = [...new Set([site.host, hostname])].flatMap((host) => (host ? (paths.get(host) ?? []) : []));
   const wildcard = site.host ? (paths.get(wildcardOf(site.host)) ?? []) : [];
-  const anyHost = (paths.get('') ?? []).filter(({ ingress }) => ingress === site.ingress);
+  const anyHost = hostlessRoutes(rules, site);
   const match = bestMatch(named, site, path) ?? bestMatch(wildcard, site, path) ?? bestMatch(anyHost, site, path);
   return match ?? (site.defaultRoute && { route: site.defaultRoute, captures: [] });
 }

@@ -3,6 +3,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
 import { newMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
+import { type Merged, mergeCanaries } from './canaries.ts';
 import { addGuards, emptyGuards, type Guards, guardOfRoute, isOrphan } from './guarded-paths.ts';
 import { meterPatterns, newPatternMeter } from './patterns.ts';
 import {
@@ -14,14 +15,21 @@ import {
   type Route,
   ruleCountOf,
   serviceNamesOf,
-  shownPath,
+  shownRoute,
   TOO_LARGE,
 } from './plan.ts';
 import { isForController, SERVE_UNPROTECTED } from './protections.ts';
+import { addRedirectHosts, type RedirectHosts, redirectProblems } from './redirect-hosts.ts';
 import { type Services, summarizeService } from './services.ts';
 
 /** Gives each object to `visit`. It may give other Services too. */
 type EachService = (names: string[], visit: (service: KubeObject) => void) => Promise<void>;
+
+interface Planned extends Merged {
+  guards: Guards;
+  hosts: RedirectHosts;
+  plans: Map<string, [KubeObject, Plan]>;
+}
 
 const TOO_MANY: Problem = { reason: 'TooManyRules', message: TOO_LARGE };
 const NOT_COMPARED: Problem = {
@@ -34,7 +42,7 @@ const within = <T>(work: () => T, meter = newMeter()): T | undefined =>
   meterPatterns<T | undefined>(work, () => undefined, meter);
 
 function problemOf(guards: Guards, host: string, route: Route): Problem | [] {
-  const what = route.path === '' ? 'the default backend' : `path ${shownPath(route)}`;
+  const what = shownRoute(route);
   const guard = guardOfRoute(guards, host, route);
   if (guard !== undefined) {
     const cause = `${guard.protection} of the Ingress "${guard.ingress}" also holds for ${what}, but is not enforced`;
@@ -47,13 +55,18 @@ function problemOf(guards: Guards, host: string, route: Route): Problem | [] {
   return { reason: 'ProtectionNotEnforced', message: `${cause}. ${outcome}` };
 }
 
-function problemsOf(guards: Guards, ingress: KubeObject, { routes, defaultRoute, protection }: Plan): Problem[] {
+function closedPaths(guards: Guards, ingress: KubeObject, { routes, defaultRoute, protection }: Plan): Problem[] {
   // Its own warning says that none of it is served.
   if (protection !== undefined) return [];
-  return bounded([
+  return [
     ...routes.flatMap((route) => problemOf(guards, route.host, route)),
     ...(defaultRoute ? ruleHostsOf(ingress).flatMap((host) => problemOf(guards, host, defaultRoute)) : []),
-  ]);
+  ];
+}
+
+function problemsOf({ guards, hosts, outcomes }: Planned, ingress: KubeObject, plan: Plan): Problem[] {
+  const merging = outcomes.get(ingress.metadata.name!)?.problems;
+  return bounded([...closedPaths(guards, ingress, plan), ...(merging ?? redirectProblems(hosts, plan))]);
 }
 
 /** Collects the Ingresses of one namespace that the edge serves. Beyond the edge's limits it keeps no more. */
@@ -96,11 +109,12 @@ export class NamespaceReview {
     const meter = newMeter();
     return (name) => {
       const [ingress, plan] = planned.plans.get(name) ?? [];
-      return plan ? (within(() => problemsOf(planned.guards, ingress!, plan), meter) ?? [NOT_COMPARED]) : [];
+      return plan ? (within(() => problemsOf(planned, ingress!, plan), meter) ?? [NOT_COMPARED]) : [];
     };
   }
 
-  #plan(services: Services): { guards: Guards; plans: Map<string, [KubeObject, Plan]> } {
+  #plan(services: Services): Planned {
+    const hosts: RedirectHosts = new Map();
     const [guards, plans, meter] = [emptyGuards(), new Map<string, [KubeObject, Plan]>(), newPatternMeter()];
     for (const ingress of this.#ingresses) {
       const [name, plan] = [ingress.metadata.name!, planIngress(ingress, services, meter)];
@@ -108,8 +122,9 @@ export class NamespaceReview {
       const labelOf = plan.protection === undefined ? () => '' : this.#labelOf;
       const labels = ruleHostsOf(ingress).map((host) => [host, labelOf(ingress, host)] as const);
       addGuards(guards, name, plan, new Map(labels));
+      addRedirectHosts(hosts, plan, new Map(labels));
       plans.set(name, [ingress, plan]);
     }
-    return { guards, plans };
+    return { guards, hosts, plans, ...mergeCanaries(new Map([...plans].map(([name, [, plan]]) => [name, plan]))) };
   }
 }

@@ -8,7 +8,7 @@ import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts'
 useHeldClock();
 
 const AUTH = { 'auth-type': 'basic' };
-const CANARY = { canary: 'true' };
+const CANARY = { canary: 'true', 'canary-weight': '100' };
 const WAIVER = { 'gunwale.dev/serve-unprotected': 'true' };
 const REGEX = { 'use-regex': 'true' };
 const [MASTER, MINION] = ['master', 'minion'].map((type) => ({ 'nginx.org/mergeable-ingress-type': type }));
@@ -41,6 +41,7 @@ const CASES: Record<string, [Given, Given, string[], string[], boolean]> = {
   'a canary of an open Ingress': [on(HOST, {}, '/'), on(HOST, CANARY, '/'), [], ['/'], false],
   'a canary of a waived Ingress': [on(HOST, { ...AUTH, ...WAIVER }, '/'), on(HOST, CANARY, '/'), [], ['/'], false],
   'a canary without its Ingress': [on(HOST, AUTH, '/'), on(HOST, CANARY, '/new'), ['/new'], [], true],
+  'a lone canary': [on('b.example', {}, '/'), on(HOST, CANARY, '/'), ['/'], [], true],
   'a lone canary that waives': [on('b.example', {}, '/'), on(HOST, { ...CANARY, ...WAIVER }, '/'), [], ['/'], false],
   'a minion of a protected master': [
     on(HOST, { ...MASTER, 'nginx.org/basic-auth-secret': 'users' }),
