@@ -78,8 +78,8 @@ export const guards: Guard[] = [
   {
     guard: 'a visit is refused while its Ingress has used up its work',
     file: 'src/apiserver/ingress/index.ts',
-    find: '    budget.requireNoDebt();\n',
-    replace: '',
+    find: 'budget.requireNoDebt();\n    const decision',
+    replace: 'const decision',
     test: `${BUDGETS} > a costly pattern is stopped, and repeating it slows down only its own Ingress`,
   },
   {

@@ -40,6 +40,13 @@ export const guards: Guard[] = [
     test: `${INGRESS} > probes and visits share the limit on requests`,
   },
   {
+    guard: 'no paths are searched while an Ingress has used up its work',
+    file: 'src/apiserver/ingress/index.ts',
+    find: 'budget.requireNoDebt();\n    const examples',
+    replace: 'const examples',
+    test: `${INGRESS} > an Ingress that has used up its work gets one 429`,
+  },
+  {
     guard: 'a probe has a time limit',
     file: 'src/apiserver/ingress/probes.ts',
     find: 'message)), PROBE_MS)',

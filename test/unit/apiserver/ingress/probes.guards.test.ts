@@ -1,7 +1,10 @@
 import { expect, test, vi } from 'vitest';
+import { Budget } from '../../../../src/apiserver/ingress/budgets.ts';
+import { overloaded } from '../../../../src/apiserver/ingress/page.ts';
 import { reachableBackends } from '../../../../src/apiserver/ingress/reachable.ts';
 import { agentKey } from '../../../../src/apiserver/policy/node-agents.ts';
 import { INGRESS_PROBES_PATH, type Probe } from '../../../../src/machinery/meta/probes.ts';
+import { newMeter, spend } from '../../../../src/util/work-meter.ts';
 import { backend, nginxAnnotations } from '../../../support/ingress.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';
 
@@ -91,6 +94,13 @@ test('probes and visits share the limit on requests', async () => {
   for (let i = 0; i < 5; i++) statuses.push((await probesOf(edge))[0]!.status);
   expect([statuses, edge.deliveries.length]).toEqual([[200, 200, 429, 429, 429], 2]);
   expect((await edge.visit(url)).status).toBe(429);
+});
+
+test('an Ingress that has used up its work gets one 429', async () => {
+  const edge = await MemoryEdge.start();
+  await edge.ingress('web', { rules: [rule('', '/', '/api Prefix api')] });
+  new Budget(edge.config, 'ingress/default/web').compute(newMeter(), () => spend(50_000_000), overloaded);
+  expect(await summaryOf(edge)).toEqual(['web / 429']);
 });
 
 test('probes wait side by side, and end with 504 after 10 s', async () => {
