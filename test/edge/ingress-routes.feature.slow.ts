@@ -221,7 +221,11 @@ test("redirects stay on the Ingress's names", async () => {
   ];
   const kept = await Promise.all(given.map(async (location) => (await respond({ location })).location));
   expect(kept).toEqual([`${second}a/../b?c`, second, second, '/app/x']);
-  for (const location of ['https://login.example.org/', 'https://login.example@other.example/', 'https://a.example/'])
+  for (const location of [
+    'https://login.example.org/',
+    'https://login.example@other.example/',
+    'https://unserved.example/',
+  ])
     expect((await respond({ location })).location).toBe(location);
   expect((await respond({ refresh: '0; url=https://login.example/' })).refresh).toBe(`0; url=${second}`);
   expect((await visitor.visit(first)).headers.location).toBe(`${first}start`);

@@ -23,7 +23,7 @@ export const guards: Guard[] = [
     file: 'src/apiserver/ingress/rules.ts',
     find: '  addGuards(rules.guards, ingress, plan, labels);\n',
     replace: '  addGuards(rules.guards, ingress, { ...plan, protection: undefined }, labels);\n',
-    test: `${PROTECTIONS} > the edge, the warning and the report agree on a canary of a protected Ingress`,
+    test: `${PROTECTIONS} > the edge, the warning and the report agree on the same path`,
   },
   {
     guard: "a write warns of other Ingresses' protections",
