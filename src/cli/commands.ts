@@ -19,8 +19,10 @@ import { declareResume, declareSuspend } from './cluster/suspend.ts';
 import { declareUpdate } from './cluster/update.ts';
 import { declareCompletion } from './completion/command.ts';
 import { declareConsole } from './console.ts';
+import { declareContextList, declareContextRemove } from './context.ts';
 import { declareCredential } from './credential/command.ts';
 import { declareDoctor } from './doctor/command.ts';
+import { groupByTask } from './help-groups.ts';
 import { declareHostKubeconfig, declareImageBuild, declareImageLoad, declareNodeHost } from './host/commands.ts';
 import { declareAddons } from './node/addons.ts';
 import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/commands.ts';
@@ -30,7 +32,9 @@ import { declareRollbackCheck } from './rollback.ts';
 import { clusterName } from './shared/management.ts';
 import { outputOption } from './shared/output.ts';
 import { withTargetFlags } from './shared/target.ts';
+import { shortenHelp } from './short-help.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
+import { addSuggestions } from './suggestions.ts';
 import { declareUsage } from './usage.ts';
 import { declareVersion } from './version.ts';
 
@@ -62,6 +66,7 @@ const managementCommands: Declare[] = [
     declareEncrypt,
     ...clusterCommands,
   ]),
+  group('context', "list and remove Gunwale's contexts in your kubeconfig", [declareContextList, declareContextRemove]),
   group('node', 'join and manage the nodes of a cluster', [
     declareNodeToken,
     declareAddons,
@@ -86,8 +91,15 @@ export function emptyProgram(): Command {
   return new Command('gunwale')
     .description('A Kubernetes control plane on Cloudflare Workers.')
     .version(manifest.version)
-    .enablePositionalOptions()
-    .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'gunwale: ')) });
+    .enablePositionalOptions();
+}
+
+/** Follows the last declaration. */
+export function finishProgram(program: Command): Command {
+  groupByTask(program);
+  shortenHelp(program);
+  addSuggestions(program);
+  return program;
 }
 
 export function declareClientCommands(program: Command): void {

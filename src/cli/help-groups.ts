@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 const GROUPS: Readonly<Record<string, Record<string, string[]>>> = {
   gunwale: {
     'Run on this machine:': ['start', 'run', 'dev', 'envtest'],
-    'Use clusters:': ['cluster', 'console', 'credential'],
+    'Use clusters:': ['cluster', 'context', 'console', 'credential'],
     'Run containers:': ['image', 'node', 'agent'],
     'Deploy to Cloudflare:': ['login', 'deploy', 'egress', 'rollback', 'destroy'],
     'Back up and repair:': ['doctor', 'snapshot', 'backup', 'replicas', 'defrag'],

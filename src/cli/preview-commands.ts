@@ -1,19 +1,11 @@
 /** `gunwale run` and `gunwale envtest`. */
+
 import { type Command, InvalidArgumentError } from 'commander';
+import { flagList } from '../local/flags/describe.ts';
 import { releaseType } from '../local/flags/release.ts';
 import { UsageError } from '../local/usage.ts';
 import { DEFAULT_RELEASE, type Release } from '../machinery/api/releases.ts';
-
-const RUN_USAGE = `usage: gunwale run [flags of start] -- COMMAND [ARGUMENT...]
-
-Starts a cluster on a free port, runs COMMAND with KUBECONFIG set, removes the cluster, and exits with COMMAND's code.
-That is 127 if COMMAND is not found, and 126 if it cannot be executed.
-Workloads that are not ready by then are listed on standard error, with their causes.
-
-  gunwale run --simulated-nodes 3 -- helm install web ./chart --wait
-
-gunwale start --help lists the flags.
-`;
+import { RUN_ABOUT, RUN_USAGE } from './everyday.ts';
 
 const ENVTEST_HELP = `
 controller-runtime's envtest then starts Gunwale in place of both binaries:
@@ -33,7 +25,7 @@ export function declareRun(
     .command('run')
     .description('run a command against a throwaway cluster')
     .helpOption(false)
-    .configureHelp({ formatHelp: () => RUN_USAGE })
+    .configureHelp({ formatHelp: () => `Usage: ${RUN_USAGE}\n\n${RUN_ABOUT}\n${flagList()}\n` })
     .allowUnknownOption()
     .allowExcessArguments();
   command.action(async () => {

@@ -10,10 +10,9 @@ import { usage, versionText } from '../local/flags/describe.ts';
 import { parseFlags, printNotices } from '../local/flags/parse.ts';
 import { processFlags } from '../local/flags/process.ts';
 import { releasesOf } from '../local/flags/release.ts';
-import { declareClientCommands, emptyProgram } from './commands.ts';
+import { declareClientCommands, emptyProgram, finishProgram } from './commands.ts';
 import { declareDeployFlags } from './deploy/flags.ts';
 import { declareDestroy } from './destroy/command.ts';
-import { groupByTask } from './help-groups.ts';
 import { declareEnvtest, declareRun } from './preview-commands.ts';
 import { declareRootKeyRotate } from './root-key/command.ts';
 
@@ -34,8 +33,7 @@ export function createProgram(): Command {
     .description('return the free disk space of a stopped local cluster')
     .option('--data <dir>', 'its data folder', '.gunwale')
     .action(async ({ data }: { data: string }) => (await import('../local/commands/defrag.ts')).defrag(data));
-  groupByTask(program);
-  return program;
+  return finishProgram(program);
 }
 
 /** These commands parse their own arguments. Those without help are internal. */

@@ -2,8 +2,7 @@
 
 import type { Command } from 'commander';
 import { UsageError } from '../local/usage.ts';
-import { declareClientCommands, emptyProgram } from './commands.ts';
-import { groupByTask } from './help-groups.ts';
+import { declareClientCommands, emptyProgram, finishProgram } from './commands.ts';
 import { PACKAGE_COMMANDS } from './package-commands.ts';
 
 export function standaloneProgram(): Command {
@@ -18,6 +17,5 @@ export function standaloneProgram(): Command {
       .action(() => {
         throw new UsageError(`This is the standalone client. "${name}" needs the full package: see docs/install.md.`);
       });
-  groupByTask(program);
-  return program;
+  return finishProgram(program);
 }

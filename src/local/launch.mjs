@@ -18,7 +18,7 @@ const OLDEST_NODE = '20';
 /** They may run wrangler. */
 const WRANGLER_COMMANDS = ['dev', 'deploy', 'destroy', 'login', 'root-key'];
 /** They connect to no deployment. */
-const LOCAL_COMMAND = /^(start|run|envtest|defrag|egress|version|completion|__complete|-)/;
+const LOCAL_COMMAND = /^(start|run|envtest|defrag|egress|version|completion|context|__complete|-)/;
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const PROGRAM = join(root, 'build/local.mjs');
@@ -52,7 +52,7 @@ export async function update(outputs) {
 function missingFeature([command = '--help', ...rest]) {
   if (!isNodeAtLeast(OLDEST_RUNTIME)) return 'Gunwale';
   if (command === 'script' && !isCurrentNode) return 'This script';
-  if (LOCAL_COMMAND.test(command) || rest.includes('--help')) return undefined;
+  if (LOCAL_COMMAND.test(command) || rest.includes('--help') || rest.includes('--help-all')) return undefined;
   if (!supportsProxies && (process.env.HTTPS_PROXY || process.env.https_proxy)) return 'HTTPS_PROXY';
   if (isNodeAtLeast('22.13')) return undefined;
   if (rest.some((arg) => arg.startsWith('--from-kubeconfig'))) return '--from-kubeconfig';

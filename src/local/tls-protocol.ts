@@ -59,8 +59,7 @@ export const CURVES: ReadonlyMap<number, string> = new Map([
   [25, 'P-521'],
 ]);
 
-export const isCipherSuite = (name: string): boolean =>
-  [...TLS13_SUITES, ...Object.keys(SUITES), ...UNAVAILABLE_SUITES].includes(name);
+export const CIPHER_SUITES: readonly string[] = [...TLS13_SUITES, ...Object.keys(SUITES), ...UNAVAILABLE_SUITES];
 
 /** RFC 9113, 9.2.2. */
 export const isRequiredByHttp2 = (name: string): boolean => /^TLS_ECDHE_\w+_AES_128_GCM_SHA256$/.test(name);

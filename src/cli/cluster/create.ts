@@ -6,12 +6,14 @@ import {
   type ClusterSpec,
   TENANCY_VERSION,
 } from '../../apiserver/tenants/cluster-resource.ts';
+import type { ContextFlags } from '../../local/flags/context.ts';
 import { UsageError } from '../../local/usage.ts';
 import { snapshotProtections } from '../../management/snapshots/format.ts';
 import { JURISDICTIONS } from '../../protocol/groups/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import { type ImportFlags, withImportFlags } from '../import/flags.ts';
 import type { Client } from '../shared/client.ts';
+import { wantedContext, withContextFlags } from '../shared/context-flags.ts';
 import { clusterName, managementCommand, systemClient, writeQuery } from '../shared/management.ts';
 import { type OutputFormat, outputOption, printAs, say } from '../shared/output.ts';
 import { retry } from '../shared/retry.ts';
@@ -21,11 +23,12 @@ import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
 import type { KeyFlags } from '../snapshot/source.ts';
 import { deleteCluster } from './delete.ts';
 import { interruptibly } from './interrupt.ts';
+import { addAdminContext } from './kubeconfig.ts';
 import { explainUnknownProtection, patchSpec, unprotected } from './protection.ts';
 import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { untilNodesReady, untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
-interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags, ImportFlags {
+interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags, ImportFlags, ContextFlags {
   from?: string;
   fromSnapshot?: string;
   dryRun?: true | undefined;
@@ -42,9 +45,12 @@ export function declareCreate(parent: Command): void {
       new Option('--from-snapshot <file>', 'restore this snapshot into it').conflicts(['from', 'wait', 'dryRun']),
     )
     .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS));
-  const change = declareSpecFlags(withSnapshotKeyFlags(withImportFlags(command)));
+  const change = declareSpecFlags(withSnapshotKeyFlags(withImportFlags(withContextFlags(command))));
   command.action(async (name: string, flags: CreateFlags) => {
+    if (flags.addContext && !flags.wait)
+      throw new UsageError('--add-context cannot be combined with --no-wait: only a ready cluster issues credentials.');
     const system = systemClient(flags);
+    await wantedContext(name, flags);
     const remedy = `"gunwale cluster get ${clusterName(name)}" shows it, and "gunwale cluster delete ${name}" removes it.`;
     if (flags.fromSnapshot !== undefined) {
       const restore = (): Promise<ClusterObject> => createFromSnapshot(system, name, change, flags);
@@ -64,7 +70,7 @@ export function declareCreate(parent: Command): void {
       : interruptibly(`Cluster ${name} may have been created. ${remedy}`, post));
     const wait = (): Promise<ClusterObject> => untilNodesReady(system, created, flags);
     const note = `Cluster ${name} is still being created. ${remedy}`;
-    report(system, flags.wait && !flags.dryRun ? await interruptibly(note, wait) : created, flags);
+    await report(system, flags.wait && !flags.dryRun ? await interruptibly(note, wait) : created, flags);
   });
 }
 
@@ -120,17 +126,23 @@ export function postCluster(
   }).catch(explainUnknownProtection);
 }
 
-function report(system: Client, cluster: ClusterObject, flags: CreateFlags): void {
+async function report(system: Client, cluster: ClusterObject, flags: CreateFlags): Promise<void> {
   const { name } = cluster.metadata;
+  const target = (['kubeconfig', 'data'] as const).map((flag) => flags[flag] && ` --${flag} ${shellWord(flags[flag])}`);
+  const command = `gunwale cluster kubeconfig ${name}${target.join('')}`;
   if (flags.output) printAs(flags.output, cluster);
   else if (flags.dryRun)
     process.stdout.write(`Dry run: cluster ${name} can be created with Kubernetes ${cluster.spec.version}.\n`);
   else if (!flags.wait) process.stdout.write(`Cluster ${name} is being created.\n`);
   else {
     process.stdout.write(`Cluster ${name} is ready on ${clusterUrl(system.target.server, name)}\n`);
-    const target = (['kubeconfig', 'data'] as const).map(
-      (flag) => flags[flag] && ` --${flag} ${shellWord(flags[flag])}`,
-    );
-    say(`\n  gunwale cluster kubeconfig ${name}${target.join('')} > ${name}.kubeconfig\n`);
+    if (!flags.addContext) say(`\n  ${command} > ${name}.kubeconfig\n`);
   }
+  const named = flags.contextName ? ` --context-name ${shellWord(flags.contextName)}` : '';
+  if (flags.addContext && !flags.dryRun)
+    await addAdminContext(name, flags).catch(({ message }: Error) => {
+      throw new UsageError(
+        `Cluster ${name} exists, but has no context: ${message}\nTo add one, run: ${command} --add-context${named}`,
+      );
+    });
 }

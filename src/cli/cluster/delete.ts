@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { dropContexts } from '../../local/kubeconfig/context-upkeep.ts';
 import { UsageError } from '../../local/usage.ts';
 import { ApiError, type Client, hasStatus } from '../shared/client.ts';
 import { type ConfirmFlags, confirm, isInteractive, withConfirmFlags } from '../shared/confirm.ts';
+import { deploymentOf } from '../shared/context-flags.ts';
 import { clusterName, clusterPath, managementCommand, systemClient } from '../shared/management.ts';
 import { say } from '../shared/output.ts';
 import { clusterUrl, type TargetFlags } from '../shared/target.ts';
@@ -25,6 +27,7 @@ export function declareDelete(parent: Command): void {
 /** As in kubectl, a cluster that cannot be deleted does not spare the others. */
 async function deleteClusters(names: string[], flags: Flags): Promise<void> {
   const system = systemClient(flags);
+  const deployment = deploymentOf(flags);
   const errors: UsageError[] = [];
   const note = (error: unknown): undefined => {
     if (!(error instanceof UsageError)) throw error;
@@ -38,6 +41,7 @@ async function deleteClusters(names: string[], flags: Flags): Promise<void> {
     if (flags.dryRun) return void process.stdout.write(`Dry run: cluster ${name} would be deleted.\n`);
     await deleteCluster(system, { name, uid }, flags);
     process.stdout.write(`Cluster ${name} is ${flags.wait ? 'deleted' : 'being deleted'}.\n`);
+    await dropContexts(deployment, name);
   };
   await interruptibly('A deletion that has begun goes on. "gunwale cluster list" shows which.', async () => {
     for (const target of targets) await deleteOne(target).catch(note);

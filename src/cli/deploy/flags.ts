@@ -4,14 +4,17 @@ import { resolve } from 'node:path';
 import { domainToASCII } from 'node:url';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { unshardable } from '../../keyspace/shared/shards.ts';
+import type { ContextFlags } from '../../local/flags/context.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { duration } from '../../local/options.ts';
+import { didYouMean } from '../../local/suggest.ts';
 import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/groups/placement.ts';
 import { withYesFlag } from '../shared/confirm.ts';
+import { withContextFlags } from '../shared/context-flags.ts';
 import { declareSettingFlags } from '../shared/setting-flags.ts';
 
 /** Absent fields keep what the deployment has. */
-export interface DeployFlags extends Partial<Placement> {
+export interface DeployFlags extends Partial<Placement>, ContextFlags {
   data: string;
   timeoutMs: number;
   dryRun?: true;
@@ -42,7 +45,7 @@ export interface DeployFlags extends Partial<Placement> {
 
 /** Adds the flags to `command`. The returned function reads them after parsing. */
 export function declareDeployFlags(command: Command): () => DeployFlags {
-  withYesFlag(command)
+  withContextFlags(withYesFlag(command))
     .option(
       '--dry-run',
       'validate the flags, check what they change and bundle the Worker; needs no login and changes nothing',
@@ -139,14 +142,17 @@ export function replicaCount(text: string): number {
 export function locationList(text: string): Location[] {
   return text.split(',').map((part) => {
     const location = LOCATIONS.find((known) => known === part.trim().toLowerCase());
-    if (location === undefined) throw new InvalidArgumentError(`"${part}" is not one of ${LOCATIONS.join(', ')}.`);
+    if (location === undefined)
+      throw new InvalidArgumentError(`"${part}" is not one of ${LOCATIONS.join(', ')}.${didYouMean(part, LOCATIONS)}`);
     return location;
   });
 }
 
 export function shardList(text: string, earlier: string[] | false | undefined): string[] {
   const resources = [...new Set([...(earlier || []), ...text.split(',').map((name) => name.trim())])].sort();
-  const reason = resources.map(unshardable).find(Boolean);
-  if (reason !== undefined) throw new InvalidArgumentError(`Expected events or leases: ${reason}.`);
-  return resources;
+  const wrong = resources.find(unshardable);
+  if (wrong === undefined) return resources;
+  throw new InvalidArgumentError(
+    `Expected events or leases: ${unshardable(wrong)}.${didYouMean(wrong, ['events', 'leases'])}`,
+  );
 }

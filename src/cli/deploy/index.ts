@@ -26,6 +26,7 @@ import { clusterUrl } from '../shared/target.ts';
 import { clearTextEgressWarning } from './bindings.ts';
 import { ciVariable } from './ci.ts';
 import { awaitVersion, confirmVersion, defersUpdates } from './code-update.ts';
+import { addDeployContext, checkDeployContext } from './context.ts';
 import { dashboardNotes } from './dashboard.ts';
 import { withCheckedDomains } from './domains.ts';
 import type { DeployFlags } from './flags.ts';
@@ -70,6 +71,7 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   const interactive = ci === undefined && process.stdin.isTTY && process.stderr.isTTY;
   const inputs: Inputs = { flags, config, record, rootKey, egressKey, ...found, ci, interactive };
   const plan = await planDeploy(inputs);
+  checkDeployContext(inputs, plan);
   // Before any request to the deployment, whose address may lead to another Worker.
   const checked = target ? await withCheckedDomains(target.account, inputs, plan.config) : plan.config;
   if (target) await requireZones(target.account, inputs, checked);
@@ -264,8 +266,9 @@ async function finishCluster(
       `${file} and the gunwale commands now point to Cloudflare. The next gunwale start points them back, but keeps ${copy}.`,
     );
   adviseBackup(data);
+  const isCurrent = await addDeployContext(flags, url, configs[0]);
   const flag = dataFlag(data);
   process.stdout.write(
-    `Ready on ${url}.\n\n${firstCommands(file)}  gunwale doctor${flag}\n  gunwale console${flag}\n\n`,
+    `Ready on ${url}.\n\n${firstCommands(file, isCurrent)}  gunwale doctor${flag}\n  gunwale console${flag}\n\n`,
   );
 }

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEPLOYMENT } from '../../local/data/data-folder.ts';
 import { lockFolder } from '../../local/data/folder-lock.ts';
+import { dropContexts } from '../../local/kubeconfig/context-upkeep.ts';
 import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
@@ -110,6 +111,7 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
   const saved: Row = ['Backup', backup ? [`${backup}: gunwale deploy and gunwale backup restore bring it back`] : []];
   print(formatRows('Left:', [...left, saved]));
   forgetDeployment(flags.data, { ...record, worker: worker.name, workerAccountId: account.id });
+  for (const url of addresses) await dropContexts({ url });
 }
 
 /** Returns the file for the backup, if one is wanted. */
@@ -140,5 +142,6 @@ async function finishEarlierRun({ flags, config, record, ring }: Inputs): Promis
   // Without the key, these files may be the last way into a deployment in another account.
   await confirm({ ...flags, backup: false }, config.name, { reason: missing });
   forgetDeployment(flags.data, record);
+  await dropContexts({ url: record.url });
   print(`Removed the deployment from ${flags.data}.\n`);
 }

@@ -1,4 +1,5 @@
 /** The names of the checks, and which of them the flags select. */
+import { didYouMean } from '../../local/suggest.ts';
 import { UsageError } from '../../local/usage.ts';
 
 export const QUICK_CHECKS = [
@@ -46,7 +47,9 @@ export function addCheckNames(list: string, earlier: CheckName[] = []): CheckNam
   const named = list.split(',').map((word) => {
     const name = ALL.find((known) => wordOf(known) === wordOf(word));
     if (name !== undefined) return name;
-    throw new UsageError(`There is no check ${JSON.stringify(word)}. --only takes ${ALL.map(wordOf).join(', ')}.`);
+    throw new UsageError(
+      `There is no check ${JSON.stringify(word)}. --only takes ${ALL.map(wordOf).join(', ')}.${didYouMean(word, ALL.map(wordOf))}`,
+    );
   });
   return [...earlier, ...named];
 }

@@ -1,4 +1,5 @@
 import { MAIN } from '../../keyspace/shared/shards.ts';
+import { didYouMean } from '../../local/suggest.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { Members as Membership } from '../../protocol/groups/members.ts';
@@ -12,6 +13,8 @@ import { RECOVER_TIMEOUT_MS, recover } from './recover.ts';
 
 const USAGE =
   'Usage: gunwale replicas [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes] [--dry-run]]';
+
+const ACTIONS = ['list', 'replace', 'transfer', 'abandon', 'recover'];
 
 export interface ReplicasFlags extends TargetFlags {
   cluster?: string;
@@ -79,6 +82,8 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
 }
 
 function parse([action = 'list', id]: string[]): { action: string; id: number } {
+  if (!ACTIONS.includes(action))
+    throw new UsageError(`Unknown action "${action}".${didYouMean(action, ACTIONS)}\n${USAGE}`);
   const takesId = ['replace', 'transfer', 'abandon'].includes(action);
   const isValid = takesId
     ? /^[1-9]\d*$/.test(id ?? '')

@@ -60,9 +60,12 @@ export function findTarget(flags: TargetFlags): FoundTarget {
   return { ...found, connection: { ...found.connection, server: clusterUrl(system, name) } };
 }
 
+export const namedKubeconfig = ({ kubeconfig, data }: TargetFlags): string | undefined =>
+  kubeconfig ?? (data === undefined ? process.env.GUNWALE_KUBECONFIG || undefined : undefined);
+
 /** In order: `--kubeconfig`, `--data`, `$GUNWALE_KUBECONFIG`, `.gunwale`, and the folder of `wrangler dev` in it. */
 function locate({ kubeconfig, data }: TargetFlags): FoundTarget {
-  const named = kubeconfig ?? (data === undefined ? process.env.GUNWALE_KUBECONFIG || undefined : undefined);
+  const named = namedKubeconfig({ kubeconfig, data });
   if (named !== undefined) return read(named);
   const folder = resolve(data ?? '.gunwale');
   // Earlier versions wrote no operator.kubeconfig.

@@ -13,6 +13,7 @@ import { writePrivately } from '../files/files.ts';
 import { refuseNodeFlags } from '../flags/nodes.ts';
 import { processFlags } from '../flags/process.ts';
 import { firstDevelopmentCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig/kubeconfig.ts';
+import { applyServerContext, checkServerContext } from '../kubeconfig/server-context.ts';
 import { parseOptions, UsageError } from '../options.ts';
 import { serverTls } from '../pki/host-certificates.ts';
 import { forwardSignals, signalChild } from '../platform/system.mjs';
@@ -37,6 +38,7 @@ export async function dev(args: string[]): Promise<number> {
   const { suspend, 'dry-run': isDryRun } = processFlags.values(options);
   if (suspend?.length) throw new UsageError('--suspend applies only to gunwale start: omit it.');
   refuseNodeFlags(options);
+  await checkServerContext(options);
   if (isDryRun && options.existing === undefined) return dryRunOfNewFolder(options);
   const settings = checkInputs(options);
   const record = openDataFolder(options, 1);
@@ -62,7 +64,8 @@ export async function dev(args: string[]): Promise<number> {
   );
   if (!isDryRun) {
     const file = await writeLocalKubeconfigs(options.data, url, setup.trust, { token }, rootKey);
-    process.stdout.write(`\n${firstDevelopmentCommands(file)}\n`);
+    const isCurrent = await applyServerContext(options, { url, kubeconfig: file });
+    process.stdout.write(`\n${firstDevelopmentCommands(file, isCurrent)}\n`);
   }
   const child = wrangler(options.data, [
     'dev',

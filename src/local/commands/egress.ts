@@ -6,6 +6,7 @@ import { readGiven } from '../files/files.ts';
 import { pairOf } from '../flags/readers/identity.ts';
 import { UsageError } from '../options.ts';
 import { STOP_SIGNALS } from '../process/signals.ts';
+import { didYouMean } from '../suggest.ts';
 
 const DEFAULT_PORT = '8790';
 /** A key that could be guessed would open the network to everyone. */
@@ -42,17 +43,27 @@ export function readEgressKey(file: string): string {
   return key;
 }
 
+const FLAGS = {
+  host: { type: 'string', default: '127.0.0.1' },
+  port: { type: 'string', default: DEFAULT_PORT },
+  'key-file': { type: 'string' },
+  'tls-cert-file': { type: 'string' },
+  'tls-private-key-file': { type: 'string' },
+} as const;
+
+function flagsIn(args: string[]) {
+  try {
+    return parseArgs({ args, options: FLAGS }).values;
+  } catch (error) {
+    const known = Object.keys(FLAGS).map((name) => `--${name}`);
+    const unknown = args.map((arg) => arg.split('=')[0]!).find((arg) => arg.startsWith('-') && !known.includes(arg));
+    const reason = unknown ? `Unknown argument ${unknown}.${didYouMean(unknown, known)}` : (error as Error).message;
+    throw new UsageError(`${reason}\n${USAGE}`);
+  }
+}
+
 function options(args: string[]): { host: string; port: number; key: string; tls: KeyPair | undefined } {
-  const { values } = parseArgs({
-    args,
-    options: {
-      host: { type: 'string', default: '127.0.0.1' },
-      port: { type: 'string', default: DEFAULT_PORT },
-      'key-file': { type: 'string' },
-      'tls-cert-file': { type: 'string' },
-      'tls-private-key-file': { type: 'string' },
-    },
-  });
+  const values = flagsIn(args);
   const file = values['key-file'];
   if (file === undefined || !existsSync(file)) throw new UsageError(USAGE);
   const key = readEgressKey(file);

@@ -5,6 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { startCluster } from '../cluster.ts';
 import { HOST_FILE } from '../flags/nodes.ts';
 import { dataFlag, firstCommands } from '../kubeconfig/kubeconfig.ts';
+import { applyServerContext, checkServerContext } from '../kubeconfig/server-context.ts';
 import { parseOptions } from '../options.ts';
 import { SAME_SIGNAL_MS, STOP_SIGNALS } from '../process/signals.ts';
 import { stoppedNodesHint } from '../stopped-nodes.ts';
@@ -16,6 +17,7 @@ const NODES_HINT =
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */
 export async function start(args: string[], launch: typeof startCluster = startCluster): Promise<number> {
   const options = parseOptions(args);
+  await checkServerContext(options);
   if (options.values['dry-run']) return (await import('./dry-run.ts')).dryRun(options);
   // Frees the buffers of proxied responses every few MB instead of every 64. Other versions may lack the flag.
   if (process.versions.node.startsWith('24.')) setFlagsFromString('--scavenger-max-new-space-capacity-mb=2');
@@ -23,9 +25,10 @@ export async function start(args: string[], launch: typeof startCluster = startC
   const startedAt = performance.now();
   const cluster = await launch(options, say, stopping);
   if (!stopping.aborted) {
+    const isCurrent = await applyServerContext(options, cluster);
     process.stdout.write(
       `Ready after ${((performance.now() - startedAt) / 1000).toFixed(2)} s on ${cluster.url}. Ctrl-C ends it.\n\n` +
-        `${firstCommands(cluster.kubeconfig)}\n`,
+        `${firstCommands(cluster.kubeconfig, isCurrent)}\n`,
     );
     say(`For the web console, run: ${commandName()} console${dataFlag(options.data)}`);
     if (!options.values['simulated-nodes']) {

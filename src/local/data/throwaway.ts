@@ -3,6 +3,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { refuseContextFlags } from '../flags/context.ts';
 import type { ParsedFlags } from '../flags/group.ts';
 import { parseFlags } from '../flags/parse.ts';
 import { type Options, parseOptions } from '../options.ts';
@@ -24,6 +25,7 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
 /** The options of a cluster on a free port, whose data is below `folder` unless the flags name a place. */
 export function throwawayOptions(flags: readonly string[], folder: string): Options {
   const parsed = parseFlags(flags);
+  refuseContextFlags(parsed);
   return {
     ...parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]),
     isTemporary: !('data' in parsed.given),

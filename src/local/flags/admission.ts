@@ -1,11 +1,12 @@
 import { choiceFault, order, type PluginChoice, pluginNames } from '../../apiserver/config/admission/order.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
+import { withSuggestion } from '../suggest.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle, type Values } from './group.ts';
 import { admissionOf } from './readers/admission.ts';
 import { file, integer, list, oneOf, strings } from './values.ts';
 
-const PLUGINS = order.map(({ name }) => name);
+const PLUGINS: readonly string[] = order.map(({ name }) => name);
 
 /** What `--admission-control` may turn off. The others have no effect, and naming them would prevent an upgrade. */
 const IN_EVERY_RELEASE = PLUGINS.filter((name) => RELEASES.every((release) => pluginNames(release).includes(name)));
@@ -41,8 +42,9 @@ export function pluginChoiceOf(values: Values<typeof flags>): PluginChoice {
     ? { enable: only, disable: IN_EVERY_RELEASE.filter((name) => !only.includes(name)) }
     : { enable, disable };
   const errors = RELEASES.map((release) => choiceFault(choice, release));
-  if (!errors.includes(undefined)) throw new UsageError(errors[0]);
-  return choice;
+  if (errors.includes(undefined)) return choice;
+  const unknown = [...enable, ...disable].find((name) => !PLUGINS.includes(name));
+  throw new UsageError(withSuggestion(errors[0]!, unknown ?? '', PLUGINS));
 }
 
 export const pluginFlags = flagGroup(flags, (values) => {

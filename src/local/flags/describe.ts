@@ -1,4 +1,4 @@
-/** `--help`, `--version` and `/flagz`. */
+/** `--help-all`, `--version` and `/flagz`. */
 import type { Release } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import type { Flag, ParsedFlags } from './group.ts';
@@ -36,10 +36,12 @@ function helpLine([name, flag]: [string, Flag]): string {
   return (head.length < HELP_COLUMN ? head.padEnd(HELP_COLUMN) : `${head}\n${' '.repeat(HELP_COLUMN)}`) + helpOf(flag);
 }
 
-export function usage(): string {
-  const lines = flagsByTitle().flatMap(([title, flags]) => ['', `${title}:`, ...flags.map(helpLine)]);
-  return ['usage: npm start -- [flags]', '       gunwale start [flags]', ...lines].join('\n');
-}
+export const flagList = (): string =>
+  flagsByTitle()
+    .flatMap(([title, flags]) => ['', `${title}:`, ...flags.map(helpLine)])
+    .join('\n');
+
+export const usage = (): string => `usage: npm start -- [flags]\n       gunwale start [flags]\n${flagList()}`;
 
 export function versionText(release: Release, raw: boolean): string {
   if (!raw) return `Kubernetes ${versionInfo(release).gitVersion}`;

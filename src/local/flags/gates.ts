@@ -7,9 +7,10 @@ import {
   unimplementedKeys,
   WILDCARDS,
 } from '../../apiserver/config/runtime-config.ts';
-import { changedGates, type FeatureGates, type GateSpec } from '../../machinery/api/features.ts';
+import { changedGates, type FeatureGates, type GateSpec, gateSpecs } from '../../machinery/api/features.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import { parseBool } from '../../util/go-strings.ts';
+import { withSuggestion } from '../suggest.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, type ParsedFlags, refused } from './group.ts';
 import { releaseFlags, releasesOf } from './release.ts';
@@ -98,13 +99,18 @@ function ignoredNotice({ gates }: GivenGates, parsed: ParsedFlags): string {
     .join('; ');
 }
 
+function gatesError({ gates }: GivenGates, kubernetesVersion: Release): string | undefined {
+  const error = featureGatesError({ kubernetesVersion, featureGates: gates });
+  const unknown = /^unrecognized feature gate: (.*)/s.exec(error ?? '')?.[1];
+  return unknown ? withSuggestion(error!, unknown, gateSpecs(kubernetesVersion).keys()) : error;
+}
+
 const featureGatesFlag = flagGroup(
   {
     'feature-gates': {
       type: gateList,
       help: 'features to switch; see docs/features.md',
-      releaseError: ({ gates }: GivenGates, kubernetesVersion: Release) =>
-        featureGatesError({ kubernetesVersion, featureGates: gates }),
+      releaseError: gatesError,
       notice: ignoredNotice,
     },
   },

@@ -1,4 +1,5 @@
 /** Flags for service account tokens, and for the keys with which the server signs and calls others. */
+
 import { externalHostnameError, KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../../apiserver/config/fields/keys.ts';
 import {
   isDiscoverable,
@@ -8,6 +9,7 @@ import {
 } from '../../apiserver/config/service-accounts.ts';
 import { readCertificateChain } from '../pki/pem.ts';
 import { readSigningKey, readVerificationKeys } from '../pki/token-keys.ts';
+import { withSuggestion } from '../suggest.ts';
 import { type FlagGroup, flagGroup, ignored, refused, setting, toggle } from './group.ts';
 import { clusterSigningOf, pairOf, proxyClientOf } from './readers/identity.ts';
 import {
@@ -106,7 +108,14 @@ const kubeletFlags = flagGroup(
       help: 'node addresses at which kubelets are called',
       notice(types: string[]) {
         const unknown = types.find((type) => !KUBELET_ADDRESS_TYPES.includes(type));
-        return unknown && `${JSON.stringify(unknown)} is none of ${KUBELET_ADDRESS_TYPES.join(', ')}`;
+        return (
+          unknown &&
+          withSuggestion(
+            `${JSON.stringify(unknown)} is none of ${KUBELET_ADDRESS_TYPES.join(', ')}`,
+            unknown,
+            KUBELET_ADDRESS_TYPES,
+          )
+        );
       },
     },
     'kubelet-port': { type: integer(0, 65_535), default: `${KUBELET_PORT}`, help: 'for nodes that report no port' },

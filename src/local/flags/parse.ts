@@ -1,6 +1,7 @@
 /** Reads a command line against the flag table. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { didYouMean, sentence } from '../suggest.ts';
 import { UsageError } from '../usage.ts';
 import { correctionsOf } from './corrections.ts';
 import { type Occurrence, withFallbacks } from './fallbacks.ts';
@@ -37,11 +38,12 @@ function takeValue(name: string, { type }: Flag, rest: string[]): string {
 export function parseFlags(args: readonly string[]): ParsedFlags {
   const { flags, others } = splitArguments(args);
   const unknown = others.find((arg) => arg !== '' && arg !== '--');
-  if (unknown !== undefined)
-    throw new UsageError(
-      `Unknown argument ${unknown.replace(/(?<=.)=.*/s, '')}: npm start -- --help (or gunwale start --help) lists the flags.`,
-    );
-  return readFlags(flags);
+  if (unknown === undefined) return readFlags(flags);
+  const word = unknown.replace(/(?<=.)=.*/s, '');
+  const known = [...flagTable.keys(), 'help', 'help-all'].map((name) => `--${name}`);
+  throw new UsageError(
+    `Unknown argument ${word}: npm start -- --help-all (or gunwale start --help-all) lists the flags.${didYouMean(word, known)}`,
+  );
 }
 
 export function readFlags(occurrences: readonly Occurrence[]): ParsedFlags {
@@ -53,9 +55,9 @@ export function readFlags(occurrences: readonly Occurrence[]): ParsedFlags {
     try {
       values[name] = type.read(text, values[name]);
     } catch (error) {
-      const reason = (error as Error).message.replace(/\.$/, '');
+      const reason = sentence((error as Error).message);
       const value = type.isSensitive ? '' : ` ${JSON.stringify(text)}`;
-      throw new UsageError(`invalid argument${value} for --${written}: ${reason}.`);
+      throw new UsageError(`invalid argument${value} for --${written}: ${reason}`);
     }
     given[name] = type.repeatable ? [given[name], text].filter(Boolean).join() : text;
   }
@@ -80,7 +82,10 @@ export function noticesOf(parsed: ParsedFlags): string[] {
       value !== undefined && (flag.status === 'ignored' ? `no effect; ${flag.help}` : flag.notice?.(value, parsed));
     if (notice) names.set(notice, [...(names.get(notice) ?? []), `--${name}`]);
   }
-  return [...(parsed.corrections ?? []), ...[...names].map(([notice, flags]) => `${flags.join(', ')}: ${notice}.`)];
+  return [
+    ...(parsed.corrections ?? []),
+    ...[...names].map(([notice, flags]) => sentence(`${flags.join(', ')}: ${notice}`)),
+  ];
 }
 
 export function printNotices(notices: readonly string[]): void {

@@ -1,6 +1,7 @@
 import { CLUSTER_NAME } from '../../apiserver/tenants/cluster-resource.ts';
 import { unshardable } from '../../keyspace/shared/shards.ts';
 import { parseBool } from '../../util/go-strings.ts';
+import { withSuggestion } from '../suggest.ts';
 import { alias, flagGroup } from './group.ts';
 import { bool, checked, integer, list, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';
 
@@ -33,7 +34,13 @@ export const processFlags = flagGroup({
     help: '1: everything in one workerd; 2: API and replicas apart; the number of replicas: each replica apart',
   },
   shard: {
-    type: list(checked(string('RESOURCE'), (name) => unshardable(name) && `is not supported: ${unshardable(name)}`)),
+    type: list(
+      checked(
+        string('RESOURCE'),
+        (name) =>
+          unshardable(name) && withSuggestion(`is not supported: ${unshardable(name)}`, name, ['events', 'leases']),
+      ),
+    ),
     help: 'give each of these resources its own Raft group in a new data folder: events, leases',
   },
   shards: {

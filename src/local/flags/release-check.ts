@@ -1,6 +1,8 @@
 /** Checks the flags whose valid values depend on the Kubernetes release. */
+
 import { withGates } from '../../machinery/api/features.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
+import { sentence } from '../suggest.ts';
 import { UsageError } from '../usage.ts';
 import type { ParsedFlags } from './group.ts';
 import { chosenRelease, releasesOf } from './release.ts';
@@ -9,7 +11,7 @@ import { flagTable } from './table.ts';
 function firstError({ values }: ParsedFlags, release: Release): string | undefined {
   for (const [name, value] of Object.entries(values)) {
     const error = value !== undefined && flagTable.get(name)?.releaseError?.(value, release);
-    if (error) return `--${name}: ${error}.`;
+    if (error) return sentence(`--${name}: ${error}`);
   }
   return undefined;
 }

@@ -5,6 +5,7 @@ import {
   MIN_QUOTA_BYTES,
 } from '../../protocol/groups/replica-settings.ts';
 import { type LoopName, loopNames } from '../../protocol/services/control-loops.ts';
+import { withSuggestion } from '../suggest.ts';
 import { names } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle } from './group.ts';
 import { converted, duration, reject, string } from './values.ts';
@@ -20,7 +21,13 @@ function quotaBytes(text: string): number {
 
 const controlLoop = (name: string): LoopName =>
   loopNames.find((known) => known === name) ??
-  reject(`unknown loop ${JSON.stringify(name)}; known are ${loopNames.join(', ')}`);
+  reject(
+    withSuggestion(`unknown loop ${JSON.stringify(name)}; known are ${loopNames.join(', ')}`, name, [
+      ...loopNames,
+      'all',
+      'none',
+    ]),
+  );
 
 const seconds = converted(duration, (ms) => Math.ceil(ms / 1000));
 

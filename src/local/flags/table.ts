@@ -1,6 +1,7 @@
 /** Every flag of `start`. Drives parsing, `--help`, `/flagz` and docs/flags.md. */
 
 import { admissionFlags } from './admission.ts';
+import { contextFlags } from './context.ts';
 import { gateFlags } from './gates.ts';
 import type { Flag, FlagGroup } from './group.ts';
 import { keyFlags, serviceAccountFlags } from './keys.ts';
@@ -19,7 +20,7 @@ import { unsupportedFlags } from './unsupported.ts';
 import { workloadFlags } from './workloads.ts';
 
 export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
-  'Local server': [processFlags],
+  'Local server': [processFlags, contextFlags],
   'Connections and shutdown': lifecycleFlags,
   Requests: requestFlags,
   'Serving certificates': tlsFlags,

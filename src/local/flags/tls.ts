@@ -3,10 +3,11 @@ import { resolve } from 'node:path';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { normalizeAddress } from '../../apiserver/config/fields/network.ts';
 import { readCertificateChain } from '../pki/pem.ts';
+import { withSuggestion } from '../suggest.ts';
 import {
+  CIPHER_SUITES,
   CURVES,
   cipherSuiteNotice,
-  isCipherSuite,
   isRequiredByHttp2,
   protocolOptions,
   TLS_VERSIONS,
@@ -39,7 +40,9 @@ const alternativeName = checked(
 
 const cipherSuite = checked(
   string('SUITE'),
-  (name) => !isCipherSuite(name) && `Cipher suite ${name} not supported or doesn't exist`,
+  (name) =>
+    !CIPHER_SUITES.includes(name) &&
+    withSuggestion(`Cipher suite ${name} not supported or doesn't exist`, name, CIPHER_SUITES),
 );
 
 const curves = checked(list(integer(1, 65535)), (ids) => {

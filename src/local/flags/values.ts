@@ -6,6 +6,7 @@ import { goDuration } from '../../apiserver/audit/latency.ts';
 import { parseDuration } from '../../apiserver/request/numbers.ts';
 import { daysAsHours } from '../../util/days.ts';
 import { parseBool } from '../../util/go-strings.ts';
+import { withSuggestion } from '../suggest.ts';
 
 export interface ValueType<T> {
   /** Stands for the value in `--help`. */
@@ -30,7 +31,7 @@ export const bool: ValueType<boolean> = {
   placeholder: 'true|false',
   bare: 'true',
   show: (text) => String(parseBool(text) ?? false),
-  read: (text) => parseBool(text) ?? reject('must be true or false'),
+  read: (text) => parseBool(text) ?? reject(withSuggestion('must be true or false', text, ['true', 'false'])),
 };
 
 export const string = (placeholder = 'TEXT'): ValueType<string> => ({ placeholder, read: (text) => text });
@@ -56,7 +57,7 @@ export const oneOf = <const T extends string | number>(...choices: readonly T[])
   placeholder: choices.join('|'),
   read: (text) =>
     choices.find((choice) => choice === (typeof choice === 'number' && text !== '' ? Number(text) : text)) ??
-    reject(`${text || '""'} is none of ${choices.join(', ')}`),
+    reject(withSuggestion(`${text || '""'} is none of ${choices.join(', ')}`, text, choices.map(String))),
 });
 
 const GO_INTEGER = /^([+-]?)(0x(?:_?[\da-f])+|0b(?:_?[01])+|0o?(?:_?[0-7])+|\d(?:_?\d)*)$/i;

@@ -83,16 +83,16 @@ export function localUrl(address: string, port: number): string {
   return `https://${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
 
-/** The commands to go on with, as a shell reads them. */
-export function firstCommands(file: string): string {
-  return `  ${exportCommand('KUBECONFIG', file)}\n  kubectl get namespaces\n`;
+/** The commands to go on with, as a shell reads them. `isCurrent`: kubectl's current context already leads there. */
+export function firstCommands(file: string, isCurrent = false): string {
+  return `${isCurrent ? '' : `  ${exportCommand('KUBECONFIG', file)}\n`}  kubectl get namespaces\n`;
 }
 
 /** Like {@link firstCommands}, for `wrangler dev`. Management commands prefer the data folder around its own. */
-export function firstDevelopmentCommands(file: string): string {
+export function firstDevelopmentCommands(file: string, isCurrent = false): string {
   const preferred = resolve(file, '../..', OPERATOR_KUBECONFIG);
-  if (!existsSync(preferred)) return firstCommands(file);
-  return `${firstCommands(file)}\nTo manage this cluster, give gunwale commands${dataFlag(dirname(file))}. Without it, they may use ${preferred}.\n`;
+  if (!existsSync(preferred)) return firstCommands(file, isCurrent);
+  return `${firstCommands(file, isCurrent)}\nTo manage this cluster, give gunwale commands${dataFlag(dirname(file))}. Without it, they may use ${preferred}.\n`;
 }
 
 /** What a management command needs to find this data folder, with a leading space. */

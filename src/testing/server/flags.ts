@@ -1,5 +1,7 @@
 /** Turns the options of `startCluster` into the flags of `gunwale run`. */
+
 import { flagTable } from '../../local/flags/table.ts';
+import { didYouMean } from '../../local/suggest.ts';
 import { UsageError } from '../../local/usage.ts';
 
 /** With these, `gunwale run` starts no cluster. */
@@ -22,7 +24,7 @@ function flagFor(option: string): string {
   const flag = [...flagTable.keys()].find((name) => letters(name) === letters(option));
   if (flag === undefined)
     throw new UsageError(
-      `Unknown option ${JSON.stringify(option)}: use the flags of "gunwale start --help" in camel case, such as simulatedNodes.`,
+      `Unknown option ${JSON.stringify(option)}: use the flags of "gunwale start --help-all" in camel case, such as simulatedNodes.${didYouMean(option, [...flagTable.keys()].map(optionName))}`,
     );
   if (WITHOUT_CLUSTER.includes(flag)) {
     const advice = flag === 'version' ? 'to choose a release, use kubernetesVersion' : 'omit it';

@@ -47,7 +47,9 @@ describe.each<[string, (line: string) => string[]]>([
   test.each([
     ['gunwale clu', 'cluster'],
     ['gunwale cluster delete team sh', 'shop'],
-    ['gunwale cluster list --output ', 'json'],
+    ['gunwale cluster list --output y', 'yaml'],
+    ['gunwale start --add-c', '--add-context'],
+    ['gunwale context rem', 'remove'],
     ['gunwale start --simulated-m', '--simulated-metrics'],
     ['gunwale cluster create a --ingress pr', 'private'],
     ['gunwale cluster list --output=j', '--output=json'],
@@ -61,7 +63,7 @@ describe.each<[string, (line: string) => string[]]>([
 
 test('version, and help by task', async () => {
   expect(await ok('version')).toContain(`Gunwale ${manifest.version}\nKubernetes 1.36.`);
-  expect(await ok('--help')).toMatch(/Run on this machine:\n {2}start .*Other:\n {2}version .*completion .*help /s);
+  expect(await ok('--help-all')).toMatch(/Run on this machine:\n {2}start .*Other:\n {2}version .*completion .*help /s);
 });
 
 test('durations can have days', async () => {

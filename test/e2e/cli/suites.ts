@@ -52,6 +52,12 @@ export function cliShort(): Suite[] {
       ),
       requires: [networkNamespace, program('zsh'), program('fish')],
     },
+    cliSuite(
+      'contexts',
+      "Contexts are added to a user's kubeconfig, and work with kubectl",
+      [...CLI, ...LOCAL],
+      'contexts.scenario.ts',
+    ),
     withHelm(
       suite(
         'rollout',

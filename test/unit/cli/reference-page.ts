@@ -1,5 +1,7 @@
 /** Generates docs/commands.md. Each option is described once, however many commands take it. */
+
 import { type Command, Help, type Option } from 'commander';
+import { RUN_ABOUT, RUN_USAGE } from '../../../src/cli/everyday.ts';
 import { createProgram } from '../../../src/cli/program.ts';
 import { flagTable, isSetting } from '../../../src/local/flags/table.ts';
 
@@ -7,7 +9,7 @@ const INTRODUCTION = `# Commands
 
 <!-- Generated from src/cli/program.ts by: npx vitest run test/unit/cli/commands --update -->
 
-Every command takes \`--help\`, and \`gunwale --version\` prints the version. Defaults are in parentheses.`;
+Every command takes \`--help\`. Where that shows only the everyday part, \`--help-all\` shows the rest. \`gunwale --version\` prints the version. Defaults are in parentheses.`;
 
 const SERVER_COMMANDS = ['gunwale start', 'gunwale run', 'gunwale dev'];
 const SETTINGS_COMMANDS = ['gunwale deploy', 'gunwale cluster create', 'gunwale cluster update'];
@@ -54,7 +56,10 @@ function linkTo(command: Command, text: string): string {
 function optionsOf(command: Command): Option[] {
   const isClusterSetting = (option: Option): boolean =>
     !option.negate && flagTable.has(option.name()) && isSetting(option.name());
-  return command.options.filter((option) => !(SETTINGS_COMMANDS.includes(nameOf(command)) && isClusterSetting(option)));
+  return command.options.filter(
+    (option) =>
+      option.long !== '--help-all' && !(SETTINGS_COMMANDS.includes(nameOf(command)) && isClusterSetting(option)),
+  );
 }
 
 const rowOf = (option: Option): string => row(code(option.flags), prose(help.optionDescription(option)));
@@ -75,6 +80,7 @@ function commonOptions(commands: Command[]): Option[] {
 /** What `--help` prints besides commander's lists. That of `start` is docs/flags.md. */
 function helpText(command: Command): string {
   if (command.name() === 'start') return '';
+  if (command.name() === 'run') return `\`\`\`text\n${RUN_USAGE}\n\n${RUN_ABOUT}\n\`\`\``;
   let printed = '';
   command.configureOutput({ writeOut: (text) => (printed += text), getOutHasColors: () => false }).outputHelp();
   const own = command.configureHelp().formatHelp ? printed : printed.replace(command.helpInformation(), '');

@@ -1,10 +1,13 @@
 import { expect, test } from 'vitest';
+import { contextFlags } from '../../../src/local/flags/context.ts';
 import { helpOf } from '../../../src/local/flags/describe.ts';
 import type { Flag } from '../../../src/local/flags/group.ts';
 import { flagTable } from '../../../src/local/flags/table.ts';
 import { flagsOf, optionName, WITHOUT_CLUSTER } from '../../../src/testing/server/flags.ts';
 
-const usable = [...flagTable].filter(([name, { status }]) => status === undefined && !WITHOUT_CLUSTER.includes(name));
+const usable = [...flagTable].filter(
+  ([name, { status }]) => status === undefined && !WITHOUT_CLUSTER.includes(name) && !(name in contextFlags.flags),
+);
 
 function typeOf({ type: { placeholder, repeatable } }: Flag): string {
   if (repeatable) return 'string | readonly string[]';
