@@ -280,7 +280,7 @@ describe('an entry', () => {
     write(read().replace('    user: gunwale-shop\n', '$&    namespace: web\n'));
     await add('shop', 'two');
     expect(parsed().contexts[0].context.namespace).toBe('web');
-    write(read().replace(/(?<= {4}user: gunwale-shop\n {2}name: |current-context: )gunwale-shop/g, 'short'));
+    write(read().replace(/(?<=namespace: web\n {2}name: |current-context: )gunwale-shop/g, 'short'));
     await remove('short');
     expect(parsed()).toMatchObject({ clusters: [], users: [], contexts: [], 'current-context': '' });
   });
