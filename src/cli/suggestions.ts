@@ -34,7 +34,7 @@ function improved(command: Command, message: string): string {
     return `unknown option '${option}'.${didYouMean(option, known)}`;
   }
   const value = / (?:argument|value) '([^']*)' (?:is|from) /.exec(message)?.[1];
-  const choices = /Allowed choices are (.*)\.$/.exec(message)?.[1];
+  const choices = message.split('Allowed choices are ')[1]?.slice(0, -1);
   return value && choices ? message + didYouMean(value, choices.split(', ')) : message;
 }
 

@@ -16,8 +16,9 @@ let stop: () => Promise<unknown>;
 beforeAll(async () => {
   const port = await freePort(3);
   const root = join(import.meta.dirname, '../..');
-  const npm = spawn('npm', ['run', 'dev', '--', '--port', String(port), '--data', data], {
+  const npm = spawn('npm', ['run', 'dev', '--', '--port', String(port), '--data', data, '--add-context'], {
     cwd: root,
+    env: { ...process.env, KUBECONFIG: join(folder, 'mine') },
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const ended = once(npm, 'exit');
@@ -35,6 +36,12 @@ afterAll(async () => {
 test('it answers kubectl', async () => {
   const answers = () => existsSync(join(data, 'dev/kubeconfig')) && tryKubectl(['get', 'namespaces', kubeconfig]).code;
   await expect.poll(answers, { timeout: 170_000, interval: 1_000 }).toBe(0);
+});
+
+test('it has added its context', async () => {
+  expect(
+    tryKubectl(['get', 'namespaces', `--kubeconfig=${join(folder, 'mine')}`, '--context=gunwale-default']).code,
+  ).toBe(0);
 });
 
 test('a watch shows changes as they come, though kubectl would take it compressed', async () => {

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { gunwale, outputOf } from '../e2e/cli/run.ts';
+import { gunwale, launch, outputOf } from '../e2e/cli/run.ts';
 import { MockCloudflare } from '../support/cloudflare/api.ts';
 import { serveDeletion } from '../support/cloudflare/deletion.ts';
 import { openZone } from '../support/cloudflare/zone.ts';
@@ -23,8 +23,10 @@ test('the backup of a destroyed deployment brings its clusters back', async () =
   const env = { ...zone.env, ...(await cloudflare.listen()) };
   const run = (...args: string[]): Promise<string> => outputOf(gunwale(args, folder, env));
 
-  await run('deploy', '--replicas=1', '--snapshot-bucket=backups');
-  await run('cluster', 'create', 'team');
+  await run('deploy', '--replicas=1', '--snapshot-bucket=backups', '--add-context');
+  expect(await outputOf(launch(['kubectl', 'get', 'namespaces'], folder, env))).toContain('kube-system');
+  await run('cluster', 'create', 'team', '--add-context');
+  expect(await run('context', 'list')).toMatch(/gunwale-default .*\n\* +gunwale-team /);
   const { token } = JSON.parse(await run('cluster', 'kubeconfig', 'team')).users[0].user;
   const body = { metadata: { name: 'kept' }, stringData: { key: 'value' } };
   await cloudflare.rig!.json(SECRETS, { method: 'POST', token, body });
@@ -35,6 +37,7 @@ test('the backup of a destroyed deployment brings its clusters back', async () =
   expect(listing).toMatch(/Clusters +default .*\n +system .*\n +team .*\n +Durable Objects +Replica, ControlLoops/);
   expect(listing).toMatch(/Left:\n +R2 bucket +backups/);
   expect([deletions.requests, cloudflare.bindings]).toEqual([['false'], undefined]);
+  expect(await run('context', 'list')).toBe('');
 
   await run('destroy', '--yes');
   expect(existsSync(join(folder, '.gunwale/kubeconfig'))).toBe(false);

@@ -6,7 +6,7 @@ import { type FlagGroup, flagGroup, setting, toggle, type Values } from './group
 import { admissionOf } from './readers/admission.ts';
 import { file, integer, list, oneOf, strings } from './values.ts';
 
-const PLUGINS: readonly string[] = order.map(({ name }) => name);
+const PLUGINS = order.map(({ name }) => name);
 
 /** What `--admission-control` may turn off. The others have no effect, and naming them would prevent an upgrade. */
 const IN_EVERY_RELEASE = PLUGINS.filter((name) => RELEASES.every((release) => pluginNames(release).includes(name)));
@@ -43,7 +43,7 @@ export function pluginChoiceOf(values: Values<typeof flags>): PluginChoice {
     : { enable, disable };
   const errors = RELEASES.map((release) => choiceFault(choice, release));
   if (errors.includes(undefined)) return choice;
-  const unknown = [...enable, ...disable].find((name) => !PLUGINS.includes(name));
+  const unknown = [...enable, ...disable].find((name) => !PLUGINS.some((known) => known === name));
   throw new UsageError(withSuggestion(errors[0]!, unknown ?? '', PLUGINS));
 }
 
