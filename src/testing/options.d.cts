@@ -289,7 +289,7 @@ export interface ClusterOptions {
   simulatedNodes?: number | undefined;
   /** skip, with a warning, admission webhooks that only simulated pods serve (false) */
   skipSimulatedWebhooks?: boolean | undefined;
-  /** block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, an unsafe sysctl, or a claim that no provisioner serves (false) */
+  /** keep the delays and thresholds of simulated probes, and block pods, instead of warning, for a missing Secret, ConfigMap or key, an unsafe sysctl, or a claim that no provisioner serves (false) */
   strictSimulation?: boolean | undefined;
   /** serve metrics.k8s.io for simulated nodes and pods, for kubectl top and autoscalers (false) */
   simulatedMetrics?: boolean | undefined;

@@ -69,7 +69,7 @@ export const workloadFlags: readonly FlagGroup[] = [
   setting('strict-simulation', 'strictSimulation', {
     type: bool,
     default: 'false',
-    help: 'block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, an unsafe sysctl, or a claim that no provisioner serves',
+    help: 'keep the delays and thresholds of simulated probes, and block pods, instead of warning, for a missing Secret, ConfigMap or key, an unsafe sysctl, or a claim that no provisioner serves',
   }),
   setting('simulated-metrics', 'simulatedMetrics', {
     type: bool,

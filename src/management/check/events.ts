@@ -23,7 +23,8 @@ const BLOCKING: readonly string[] = [
 ];
 
 /** The reasons with which a kubelet rejects a pod. */
-const REJECTION = /^(?:OutOf|PodOS|NodeAffinity|NodePorts|SysctlForbidden|TaintToleration|UnexpectedAdmissionError)/;
+const REJECTION =
+  /^(?:OutOf|PodOS|PodFeature|SupplementalGroups|NodeAffinity|NodePorts|SysctlForbidden|TaintToleration|UnexpectedAdmissionError)/;
 
 type Latest = Map<string, { at: number; line: string }>;
 

@@ -6,7 +6,7 @@
 import { type PodHealth, podStateOf, READY_MS, SLOW_MS } from '../../apiserver/resources/health/pods.ts';
 import { quotaKey, resourcesReleased } from '../../apiserver/resources/health/turns.ts';
 import { lastSuccessOf, UNCHANGED_MS, type WorkloadHealth } from '../../apiserver/resources/health/workloads.ts';
-import { WORKLOAD_PATHS, withoutPodName } from '../../apiserver/resources/readiness.ts';
+import { withoutPodName } from '../../apiserver/resources/readiness.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { type Events, MAX_CAUSES } from './events.ts';
 import { type Clock, type Finding, type Judgement, subjectOf, worstOf } from './findings.ts';
@@ -142,7 +142,7 @@ class Judge {
 function statusOf(kind: string, own: WorkloadHealth | undefined, { state }: Judgement, pods: PodHealth[]): string {
   if (kind === 'Job' && state === 'waiting') return 'in progress';
   if (own?.shortfall !== undefined) return own.shortfall;
-  if (Object.hasOwn(WORKLOAD_PATHS, kind)) return kind === 'Job' ? 'not running' : 'rollout incomplete';
+  if (kind === 'Job') return 'not running';
   return pods.every((pod) => pod.isTerminal) ? 'failed' : 'not ready';
 }
 

@@ -9,6 +9,7 @@ import { inNamespace } from '../change.ts';
 import { controllerOf, isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../controlled.ts';
 import { workloadOf } from '../pod-warnings.ts';
 import { conditionWith, describeProblem, neverEnds, podCauses, podState, WORKLOAD_PATHS } from '../readiness.ts';
+import { STOPPED_REASON } from '../simulation/stopped.ts';
 import { needsDevices, resourcesLacked } from './turns.ts';
 
 /** How long a container that runs may take to become ready, unless its probes allow more. */
@@ -94,13 +95,12 @@ function containersOf(pod: KubeObject, specs: string, statuses: string): Contain
 const startOf = ([, { state }]: Container): number => timeOf(at(state, 'running', 'startedAt'));
 const isRunning = ([, { state }]: Container): boolean => at(state, 'running') !== undefined;
 
-/** The probes that a container has yet to pass. */
-const pendingProbes = ([{ startupProbe, readinessProbe }, { started }]: Container): JsonObject[] =>
-  objects([started === true ? null : (startupProbe ?? null), readinessProbe ?? null]);
+const probesOf = ([{ startupProbe = null, readinessProbe = null }]: Container): JsonObject[] =>
+  objects([startupProbe, readinessProbe]);
 
 function unknownProbePort(container: Container): string | undefined {
   const [{ name, ports }] = container;
-  const port = pendingProbes(container)
+  const port = probesOf(container)
     .map(({ httpGet, tcpSocket }) => text(at(httpGet ?? tcpSocket, 'port')))
     .find((one) => one !== '' && !objects(ports).some((declared) => declared.name === one));
   return port && `a probe of container ${text(name)} names the port "${port}", which the container does not declare`;
@@ -109,12 +109,10 @@ function unknownProbePort(container: Container): string | undefined {
 /** The earliest and the latest time at which the probes expect a container to be ready. */
 function probeTimes(container: Container): [earliest: number, latest: number] {
   let [earliest, latest] = [0, 0];
-  for (const probe of pendingProbes(container)) {
-    const [delay, period, successes] = [probe.initialDelaySeconds, probe.periodSeconds, probe.successThreshold].map(
-      int,
-    );
-    earliest = Math.max(earliest, delay! + period! * Math.max(0, successes! - 1));
-    latest = Math.max(latest, delay!) + period! * (int(probe.failureThreshold) + successes!);
+  for (const { initialDelaySeconds, periodSeconds, successThreshold, failureThreshold } of probesOf(container)) {
+    const [delay, period, successes] = [int(initialDelaySeconds), int(periodSeconds), int(successThreshold)];
+    earliest = Math.max(earliest, delay + period * Math.max(0, successes - 1));
+    latest = Math.max(latest, delay) + period * (int(failureThreshold) + successes);
   }
   return [startOf(container) + 1000 * earliest, startOf(container) + Math.max(READY_MS, 1000 * latest)];
 }
@@ -137,7 +135,13 @@ function onNode(pod: KubeObject): PodState {
   const isJob = controllerOf(pod)?.kind === 'Job';
   const init = containersOf(pod, 'initContainers', 'initContainerStatuses');
   const all = [...init, ...containersOf(pod, 'containers', 'containerStatuses')];
-  const isGated = conditionWith(pod, 'Ready', 'False')?.reason === 'ReadinessGatesNotReady';
+  const unready = conditionWith(pod, 'Ready', 'False');
+  if (unready?.reason === STOPPED_REASON)
+    return {
+      state: 'failed',
+      causes: [`${describeProblem(unready)}. Its Ready condition names the flag that resumes it`],
+    };
+  const isGated = unready?.reason === 'ReadinessGatesNotReady';
   const causes = isGated ? [] : podCauses(pod);
   if (causes.length > 0) {
     const hasExited = ([, { state }]: Container): boolean =>
@@ -153,9 +157,9 @@ function onNode(pod: KubeObject): PodState {
     const isPlanned = isJob || pod.metadata.annotations?.[SIMULATE_DURATION] !== undefined;
     return isPlanned ? { state: 'waiting', hint } : { state: 'starting', hint, deadline: startOf(task) + SLOW_MS };
   }
-  const unready = all.filter((one) => isRunning(one) && one[1].ready !== true);
+  const probed = all.filter((one) => isRunning(one) && one[1].ready !== true);
   const isHeldBySidecar = init.some((one) => isRunning(one) && one[1].started !== true);
-  if (phaseOf(pod) === 'Running' || isHeldBySidecar) return probing(pod, unready, isJob);
+  if (phaseOf(pod) === 'Running' || isHeldBySidecar) return probing(pod, probed, isJob);
   const finished = init.map(([, { state }]) => timeOf(at(state, 'terminated', 'finishedAt')));
   const since = Math.max(timeOf(mapOf(pod.status).startTime ?? pod.metadata.creationTimestamp), ...finished);
   const hint = 'the node is preparing the pod, for example by pulling an image';

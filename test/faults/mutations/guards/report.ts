@@ -30,6 +30,6 @@ export const guards: Guard[] = [
     file: 'src/controllers/workloads/health.ts',
     find: 'Math.min(POLL_MS.max, doubled)',
     replace: 'POLL_MS.min',
-    test: 'test/unit/management/check/verdict.test.ts > a pod that its node prepares fails by an event or after ten minutes, but not while it pulls',
+    test: 'test/unit/management/check/real-pods.guards.test.ts > a pod that its node prepares fails by an event or after ten minutes, but not while it pulls',
   },
 ];

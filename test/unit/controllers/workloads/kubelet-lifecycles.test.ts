@@ -30,6 +30,8 @@ test('every case is recorded', () => {
 });
 
 test('only the deferred resizes keep the cluster awake', async () => {
+  // The health controller looks once more at the deadline of a slow start.
+  await cluster.pass(600_000);
   expect((await cluster.work()).map((item) => item.split('/')[1]).sort()).toEqual([
     'resize-deferred',
     'resize-pod-deferred',

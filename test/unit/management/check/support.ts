@@ -76,3 +76,6 @@ export class Preview {
     return formatReport(report).replace(/Simulated: .*\n$/, '');
   }
 }
+
+/** The first line of a report. */
+export const [WAITING, STARTING, FAILED] = [/^Waiting: /, /^Not ready: .*still starting\)/, /^Not ready: .*ready\)\n/];
