@@ -3,9 +3,8 @@ import { MAX_ALLOCATION_CONFIGS } from '../../../machinery/api/claim-limits.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, objects, size, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
-import type { Catalog } from './candidates.ts';
+import type { Catalog, Selection } from './candidates.ts';
 import { type Alternative, isNamedBy } from './requests.ts';
-import type { Selection } from './search.ts';
 
 const withoutEmpty = (fields: Record<string, JsonValue | undefined>): JsonObject =>
   Object.fromEntries(

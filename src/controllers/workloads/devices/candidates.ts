@@ -119,14 +119,22 @@ export class Catalog {
 }
 
 /** What a device takes of its pool's counters, and what the pool has left. */
-export interface CounterNeed {
+interface CounterNeed {
   amounts: [key: string, amount: bigint][];
   free: Counters;
 }
 
+/** A device for an alternative. */
+export interface Selection extends Candidate {
+  alternative: Alternative;
+  counters: CounterNeed | undefined;
+  /** Its {@link attributeOf} for each of the alternative's constraints. */
+  values: (string | undefined)[];
+}
+
 /** The candidates of one alternative on one node. Devices are looked at only as far as the search asks. */
 export class Candidates {
-  readonly found: (Candidate & { counters: CounterNeed | undefined })[] = [];
+  readonly found: Selection[] = [];
   /** The position of the last one with an error. */
   lastError = -1;
   readonly #catalog: Catalog;
@@ -159,8 +167,11 @@ export class Candidates {
       if (candidate === undefined || (candidate.isBlocked && !wantsAll)) continue;
       if (candidate.hasError) this.lastError = this.found.length;
       const counters = yield* this.#countersOf(candidate);
-      this.found.push({ ...candidate, counters });
-      this.#onFound(1 + (candidate.shares?.length ?? 0) + (counters?.amounts.length ?? 0));
+      spend(30 * alternative.constraints.length);
+      const values = alternative.constraints.map(({ attribute }) => attributeOf(device, attribute));
+      const { shares, isBlocked = false, hasError = false } = candidate;
+      this.found.push({ device, shares, isBlocked, hasError, alternative, counters, values });
+      this.#onFound(1 + (values.length >> 2) + (shares?.length ?? 0) + (counters?.amounts.length ?? 0));
     }
     return true;
   }
@@ -174,7 +185,7 @@ export class Candidates {
 }
 
 /** A text that is equal for equal values of one type. Undefined if the device lacks the attribute. */
-export function attributeOf({ pool, spec }: Device, name: string): string | undefined {
+function attributeOf({ pool, spec }: Device, name: string): string | undefined {
   const attributes = (spec.attributes ?? {}) as Record<string, Record<string, string | number | bigint | boolean>>;
   const short = name.startsWith(`${pool.driver}/`) ? name.slice(pool.driver.length + 1) : name;
   const key = [name, short].find((one) => Object.hasOwn(attributes, one));

@@ -14,6 +14,8 @@ export class AllocationError extends Error {
 }
 
 export interface Constraint {
+  /** Among those of its claim. */
+  position: number;
   attribute: string;
   isDistinct: boolean;
 }
@@ -52,7 +54,8 @@ export const isNamedBy = (
 
 /** `devices` is the claim's `spec.devices`. */
 export function requestsOf(devices: JsonObject, claim: number): Request[] {
-  const constraints = objects(devices.constraints).map(({ requests, matchAttribute, distinctAttribute }) => ({
+  const constraints = objects(devices.constraints).map(({ requests, matchAttribute, distinctAttribute }, position) => ({
+    position,
     names: texts(requests),
     attribute: text(matchAttribute ?? distinctAttribute),
     isDistinct: matchAttribute === undefined,

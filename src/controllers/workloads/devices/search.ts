@@ -1,22 +1,25 @@
 /**
- * Finds devices for a pod's requests on one node. The result is the first solution in kube-scheduler's order. The search
- * also skips branches that have too few devices left, which kube-scheduler would try.
+ * Finds devices for a pod's requests on one node. The result is the first solution or error in kube-scheduler's order.
+ * Unlike kube-scheduler, the search skips branches that provably have neither: see `bounds.ts` and `dead-ends.ts`.
  */
 import { MAX_ALLOCATION_RESULTS } from '../../../machinery/api/claim-limits.ts';
-import { isEnabled } from '../../../machinery/api/features.ts';
 import { increase } from '../../../util/counts.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
-import { attributeOf, Candidates, type Catalog } from './candidates.ts';
-import type { Counters, PoolPart } from './pools.ts';
-import { AllocationError, type Alternative, type Constraint, type Request } from './requests.ts';
-import { addAmount } from './usage.ts';
+import { Bounds } from './bounds.ts';
+import { Candidates, type Catalog, type Selection } from './candidates.ts';
+import { DeadEnds } from './dead-ends.ts';
+import { type Branch, Picks, stepsToCheck } from './picks.ts';
+import type { PoolPart } from './pools.ts';
+import { AllocationError, type Alternative, type Request } from './requests.ts';
 
 /** The candidates of one search, with their shares and counters: about 10 MB. */
 const MAX_OBJECTS = 100_000;
+/** Pruning needs all candidates, and about as much memory again for each. */
+const MAX_OBJECTS_TO_PRUNE = MAX_OBJECTS / 2;
 const STEPS_PER_CHOICE = 40;
+/** An easier search is over before pruning would pay. */
+const STEPS_BEFORE_PRUNING = 10_000;
 const SOLVED = Symbol('solved');
-
-export type Selection = Candidates['found'][number] & { alternative: Alternative };
 
 /** `invalid`: there is none, and an invalid pool may be the cause. `exceeded`: it took too many steps or candidates. */
 export type Solution = readonly Selection[] | 'none' | 'invalid' | 'exceeded';
@@ -33,18 +36,24 @@ export class Search {
   readonly #parts: readonly PoolPart[];
   readonly #candidates = new Map<Alternative, Candidates>();
   readonly #catalog: Catalog;
-  readonly #picks: Selection[] = [];
-  readonly #picksByDevice = new Map<string, Selection[]>();
-  readonly #resultCounts = new Map<number, number>();
-  readonly #values = new Map<Constraint, string[]>();
-  /** What the picks take of each pool's free counters. */
-  readonly #spent = new Map<Counters, Counters>();
+  readonly #picks: Picks;
+  #bounds: Bounds | undefined;
+  #deadEnds: DeadEnds | undefined;
+  /** What the last test of the bounds took. A branch is tested once it has taken as much, so that tests stay in proportion. */
+  #testSteps: number;
   /** A request has failed that no other choice can help. */
   #isHopeless = false;
   #objects = 0;
+  #attempts = 0;
 
-  constructor(catalog: Catalog, requests: readonly Request[], parts: readonly PoolPart[]) {
-    [this.#catalog, this.#requests, this.#parts] = [catalog, requests, parts];
+  constructor(
+    catalog: Catalog,
+    requests: readonly Request[],
+    parts: readonly PoolPart[],
+    stepsBeforePruning: number = STEPS_BEFORE_PRUNING,
+  ) {
+    this.#testSteps = stepsBeforePruning;
+    [this.#catalog, this.#requests, this.#parts, this.#picks] = [catalog, requests, parts, new Picks(catalog)];
   }
 
   /** Throws an {@link AllocationError}. */
@@ -52,7 +61,7 @@ export class Search {
     const stack: Choices[] = [this.#choose(0), this.#checkSizes()];
     while (stack.length > 0) {
       const { value } = stack.at(-1)!.next();
-      if (value === SOLVED) return this.#picks;
+      if (value === SOLVED) return this.#picks.all;
       if (value === undefined) stack.pop();
       else if (typeof value !== 'number') stack.push(value);
       else if (this.steps > limit || this.#objects > MAX_OBJECTS) return 'exceeded';
@@ -104,10 +113,9 @@ export class Search {
     const candidates = this.#candidatesOf(alternative);
     yield* candidates.reach(Infinity);
     for (let i = from; i <= candidates.lastError; i++) {
-      yield 0;
-      const pick = { ...candidates.found[i]!, alternative };
-      if (pick.hasError && !this.#isTaken(pick, this.#picksByDevice.get(pick.device.id) ?? []))
-        throw this.#catalog.errorOf(alternative, pick.device);
+      yield this.#count(10);
+      const pick = candidates.found[i]!;
+      if (pick.hasError && !this.#picks.isTaken(pick)) throw this.#catalog.errorOf(alternative, pick.device);
     }
   }
 
@@ -123,26 +131,70 @@ export class Search {
       if (count === 0 || count > MAX_ALLOCATION_RESULTS) continue;
       // Whether an error is reached depends on the earlier choices.
       isPossible ||= (yield* candidates.reach(count)) || candidates.lastError >= 0;
-      if ((this.#resultCounts.get(alternative.claim) ?? 0) + count <= MAX_ALLOCATION_RESULTS)
-        yield this.#pick(index, alternative, 0, count);
+      if (this.#picks.countOf(alternative.claim) + count <= MAX_ALLOCATION_RESULTS)
+        yield this.#pick({ index, alternative, attempt: this.#attempts++, from: 0, needed: count });
     }
     this.#isHopeless ||= !isPossible;
   }
 
-  /** Tries each way to take the `needed` devices from the candidates at `from` and later. */
-  *#pick(index: number, alternative: Alternative, from: number, needed: number): Choices {
-    const candidates = this.#candidatesOf(alternative);
+  /** Tries each way to take the devices that the branch needs. */
+  *#pick(branch: Branch): Choices {
+    const { index, alternative, attempt, from, needed } = branch;
+    const [candidates, start] = [this.#candidatesOf(alternative), this.steps];
+    // After a costly failure, the next choice is tested before it is tried.
+    let [testedAt, isSuspect] = [start, false];
     for (let i = from; !this.#isHopeless && (yield* candidates.reach(i + needed)); i++) {
-      const pick = { ...candidates.found[i]!, alternative };
-      const others = this.#picksByDevice.get(pick.device.id) ?? [];
-      const checks = alternative.constraints.length + (pick.counters?.amounts.length ?? 0);
-      yield this.#count(STEPS_PER_CHOICE + 30 * (checks + others.length * (1 + (pick.shares?.length ?? 0))));
-      if (!this.#canTake(pick, others)) continue;
-      this.#take(pick, others);
-      yield needed > 1 ? this.#pick(index, alternative, i + 1, needed - 1) : this.#choose(index + 1);
-      this.#giveBack(pick, others);
+      const pick = candidates.found[i]!;
+      yield this.#count(STEPS_PER_CHOICE + stepsToCheck(pick, this.#picks));
+      if (!this.#canTake(pick)) continue;
+      this.#picks.take(pick);
+      const next = { index, alternative, attempt, from: i + 1, needed: needed - 1 };
+      const state = this.#deadEnds && (yield* this.#counted(this.#deadEnds.stateOf(next)));
+      if (state === undefined || !this.#deadEnds!.has(state, next)) {
+        if (!isSuspect || (yield* this.#isWithinBounds(next))) {
+          const before = this.steps;
+          yield needed > 1 ? this.#pick(next) : this.#choose(index + 1);
+          isSuspect = this.steps - before >= this.#testSteps;
+        } else if (needed > 1) yield* this.#throwErrors(alternative, i + 1);
+        this.#deadEnds?.add(state ?? (yield* this.#counted(this.#deadEnds.stateOf(next))), next);
+      }
+      this.#picks.giveBack();
+      if (this.steps - testedAt < Math.max(this.#testSteps, testedAt - start)) continue;
+      if (!(yield* this.#isWithinBounds({ ...branch, from: i + 1 }))) break;
+      testedAt = this.steps;
     }
     yield* this.#throwErrors(alternative, from);
+  }
+
+  #canTake(pick: Selection): boolean {
+    const { alternative, device } = pick;
+    if (pick.isBlocked || this.#picks.isTaken(pick)) return false;
+    if (pick.hasError) throw this.#catalog.errorOf(alternative, device);
+    if (!this.#picks.hasRoomFor(pick)) return false;
+    const isMet = this.#picks.meetsConstraints(pick);
+    if (isMet || alternative.count !== undefined) return isMet;
+    const cause = `cannot add device ${device.id} because a claim constraint would not be satisfied`;
+    throw new AllocationError(`, request ${shortName(alternative)}: ${cause}`, alternative.claim);
+  }
+
+  *#isWithinBounds(branch: Branch): Sliced<boolean> {
+    if (this.#bounds === undefined) yield* this.#startPruning();
+    if (this.#bounds === undefined) return true;
+    const before = this.steps;
+    const isWithin = yield* this.#counted(this.#bounds.allow(branch));
+    this.#testSteps = this.steps - before;
+    return isWithin;
+  }
+
+  *#startPruning(): Sliced<void> {
+    this.#testSteps = Infinity;
+    for (const alternative of this.#requests.flat()) {
+      const candidates = this.#candidatesOf(alternative);
+      yield 20;
+      while (yield* candidates.reach(candidates.found.length + 1)) if (this.#objects > MAX_OBJECTS_TO_PRUNE) return;
+    }
+    this.#bounds = new Bounds(this.#requests, this.#candidates, this.#picks);
+    this.#deadEnds = yield* this.#counted(DeadEnds.of(this.#requests, this.#candidates, this.#picks));
   }
 
   #count(steps: number): number {
@@ -150,72 +202,10 @@ export class Search {
     return steps;
   }
 
-  /** `others` are the picks of the same device. */
-  #isTaken({ alternative, shares }: Selection, others: readonly Selection[]): boolean {
-    const excludes = ({ alternative: other }: Selection): boolean =>
-      other.claim === alternative.claim ||
-      (!alternative.isAdmin && (!other.isAdmin || isEnabled(this.#catalog.features, 'AdminAccessExcludesLaterClaims')));
-    return shares === undefined && others.some(excludes);
-  }
-
-  #canTake(pick: Selection, others: readonly Selection[]): boolean {
-    const { alternative, counters, hasError, isBlocked } = pick;
-    if (isBlocked || this.#isTaken(pick, others)) return false;
-    if (hasError) throw this.#catalog.errorOf(alternative, pick.device);
-    if (others.length > 0 && !this.#hasCapacity(pick, others)) return false;
-    const spent = counters && this.#spent.get(counters.free);
-    const fits = ([key, amount]: [string, bigint]): boolean =>
-      amount + (spent?.get(key) ?? 0n) <= (counters!.free.get(key) ?? -1n);
-    return (!consumesCounters(pick, others) || counters!.amounts.every(fits)) && this.#meetsConstraints(pick);
-  }
-
-  #hasCapacity({ device, shares = [] }: Selection, others: readonly Selection[]): boolean {
-    const consumed = this.#catalog.usage.devices.get(device.id)?.consumed;
-    return shares.every(
-      ({ capacity, amount, limit }, i) =>
-        others.reduce((sum, other) => sum + other.shares![i]!.amount, amount + (consumed?.get(capacity) ?? 0n)) <=
-        limit,
-    );
-  }
-
-  #meetsConstraints({ alternative, device }: Selection): boolean {
-    const isMet = alternative.constraints.every((constraint) => {
-      const [value, values] = [attributeOf(device, constraint.attribute), this.#values.get(constraint) ?? []];
-      return value !== undefined && (constraint.isDistinct ? !values.includes(value) : value === (values[0] ?? value));
-    });
-    if (isMet || alternative.count !== undefined) return isMet;
-    const cause = `cannot add device ${device.id} because a claim constraint would not be satisfied`;
-    throw new AllocationError(`, request ${shortName(alternative)}: ${cause}`, alternative.claim);
-  }
-
-  #take(pick: Selection, others: Selection[]): void {
-    this.#spendCounters(pick, others, 1n);
-    for (const constraint of pick.alternative.constraints) {
-      if (!this.#values.has(constraint)) this.#values.set(constraint, []);
-      this.#values.get(constraint)!.push(attributeOf(pick.device, constraint.attribute)!);
+  *#counted<T>(work: Sliced<T>): Sliced<T> {
+    for (let next = work.next(); ; next = work.next()) {
+      if (next.done) return next.value;
+      yield this.#count(next.value);
     }
-    increase(this.#resultCounts, pick.alternative.claim, 1);
-    this.#picksByDevice.set(pick.device.id, others);
-    others.push(pick);
-    this.#picks.push(pick);
-  }
-
-  #giveBack(pick: Selection, others: Selection[]): void {
-    this.#picks.pop();
-    others.pop();
-    increase(this.#resultCounts, pick.alternative.claim, -1);
-    for (const constraint of pick.alternative.constraints) this.#values.get(constraint)!.pop();
-    this.#spendCounters(pick, others, -1n);
-  }
-
-  #spendCounters(pick: Selection, others: readonly Selection[], sign: bigint): void {
-    if (!consumesCounters(pick, others)) return;
-    const { amounts, free } = pick.counters!;
-    if (!this.#spent.has(free)) this.#spent.set(free, new Map());
-    for (const [key, amount] of amounts) addAmount(this.#spent.get(free)!, key, sign * amount);
   }
 }
-
-/** Only the first share of a device does. */
-const consumesCounters = ({ counters, shares }: Selection, others: readonly Selection[]): boolean =>
-  counters !== undefined && (shares === undefined || others.length === 0);
