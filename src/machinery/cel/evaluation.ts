@@ -19,6 +19,9 @@ export class CostExceeded {
   readonly message = 'operation cancelled: actual cost limit exceeded';
 }
 
+/** Upstream's error for these does not name the arguments. */
+const STRING_TESTS: ReadonlySet<string> = new Set(['contains', 'endsWith', 'matches', 'startsWith']);
+
 /** One evaluation: the values of variables by their slots, and what it has cost. */
 export interface Frame {
   /** A fault stands for an accumulator that could not be computed; reading it fails. */
@@ -110,5 +113,6 @@ export function dispatch(name: string, candidates: readonly Overload[], args: Va
     const matches = types.length === args.length && types.every((type, i) => fits(args[i]!, type));
     if (matches) return call!(...args);
   }
+  if (STRING_TESTS.has(name)) throw new NoOverload('no such overload');
   throw new NoOverload(`no such overload: ${name}(${args.map(typeName).join(', ')})`);
 }

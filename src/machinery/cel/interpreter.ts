@@ -17,7 +17,7 @@ import {
   faultAsValue,
   iterate,
 } from './evaluation.ts';
-import { BINARY, negate } from './operators.ts';
+import { BINARY, hashable, negate } from './operators.ts';
 import {
   appending,
   CONVERSIONS,
@@ -32,12 +32,26 @@ import {
 } from './planning.ts';
 import { runtimeCostOf } from './runtime-cost.ts';
 import { elementAt, isPresent, member, optionalMember } from './selection.ts';
-import { CelList, Fault, noOverload, Optional, sizeOf, THROW_STEPS, TypeValue, type Value } from './values.ts';
+import {
+  Abort,
+  CelList,
+  CelMap,
+  Duration,
+  Fault,
+  NoOverload,
+  noOverload,
+  Optional,
+  sizeOf,
+  THROW_STEPS,
+  Timestamp,
+  TypeValue,
+  type Value,
+} from './values.ts';
 
 /** What evaluation gives: the value, or the fault, with the cost of either. */
 export type Outcome =
   | { ok: true; value: Value; cost: number }
-  | { ok: false; fault: Fault | CostExceeded; cost: number };
+  | { ok: false; fault: Fault | CostExceeded | Abort; cost: number };
 
 /** A constant part of an expression always fails, so that it cannot be made ready to run. */
 export class ProgramError extends Error {}
@@ -313,9 +327,11 @@ class Planner {
     }
     if (e.name !== 'size') return undefined;
     return calling([this.plan(e.target ?? first!)], cost, ([value]) => {
-      const sized = typeof value === 'object' && value !== null && !(value instanceof Optional) && 'size' in value;
-      if (typeof value === 'string' || sized || value instanceof Uint8Array) return BigInt(sizeOf(value));
-      throw noOverload();
+      const isSized = typeof value === 'string' || [Uint8Array, CelList, CelMap].some((type) => value instanceof type);
+      if (isSized) return BigInt(sizeOf(value!));
+      throw value instanceof Timestamp || value instanceof Duration
+        ? noOverload()
+        : new NoOverload('no such overload: size');
     });
   }
 
@@ -325,7 +341,7 @@ class Planner {
     if (!(items instanceof CelList)) return undefined;
     if (items.size === 0) return this.#constant(false);
     if ([...items].some((x) => typeof x === 'object')) return undefined;
-    return (f) => BINARY['@in']!(item(f), items);
+    return (f) => items.includes(hashable(item(f)));
   }
 
   #function(e: Call): Eval {
@@ -415,7 +431,7 @@ function programOf(run: Eval, { roots, slots, nodes }: Planner): Program {
       const value = run(frame);
       return { ok: true, value, cost: frame.cost };
     } catch (error) {
-      if (!(error instanceof Fault || error instanceof CostExceeded)) throw error;
+      if (!(error instanceof Fault || error instanceof CostExceeded || error instanceof Abort)) throw error;
       return { ok: false, fault: error, cost: frame.cost };
     }
   };

@@ -2,14 +2,19 @@ import { concatBytes } from '../../util/bytes.ts';
 import { allocate } from '../../util/work-meter.ts';
 import { checkedDuration, checkedInt, checkedTimestamp, checkedUint } from './library/standard.ts';
 import {
+  Abort,
   CelList,
   CelMap,
   compare,
   Duration,
   equal,
+  equality,
   Fault,
   Incomparable,
+  isNumeric,
+  NoOverload,
   noOverload,
+  Opaque,
   Timestamp,
   Uint,
   type Value,
@@ -84,12 +89,16 @@ export function negate(value: Value): Value {
   throw noOverload();
 }
 
+/** For a lookup in a map or in a list of constants, which upstream keeps in a Go map. */
+export function hashable(value: Value): Value {
+  const type = value instanceof Opaque ? value.unhashableType : undefined;
+  if (type !== undefined) throw new Abort(`internal error: runtime error: hash of unhashable type ${type}`);
+  return value;
+}
+
 function contains(value: Value, container: Value): boolean {
-  if (container instanceof CelList) {
-    for (const item of container) if (equal(item, value)) return true;
-    return false;
-  }
-  if (container instanceof CelMap && container.typeName === undefined) return container.has(value);
+  if (container instanceof CelList) return container.includes(value);
+  if (container instanceof CelMap && container.typeName === undefined) return container.has(hashable(value));
   throw noOverload();
 }
 
@@ -98,8 +107,9 @@ function equalOperands(a: Value, b: Value): boolean {
     a instanceof CelList
       ? a.isTyped && !(b instanceof CelList)
       : a instanceof CelMap && a.isTyped && !(b instanceof CelMap);
-  if (isMismatch && b !== null) throw noOverload();
-  return equal(a, b);
+  const isEqual = isMismatch && b !== null ? undefined : equality(a, b);
+  if (isEqual === undefined) throw noOverload();
+  return isEqual;
 }
 
 function differ(a: Value, b: Value): boolean {
@@ -111,18 +121,34 @@ function differ(a: Value, b: Value): boolean {
   }
 }
 
+type Binary = (a: Value, b: Value) => Value;
+
+const isInteger = (value: Value): boolean => typeof value === 'bigint' || value instanceof Uint;
+const isAddable = (value: Value): boolean =>
+  isNumeric(value) || value instanceof CelList || value instanceof Uint8Array;
+const isOrdered = (value: Value): boolean =>
+  isNumeric(value) || typeof value === 'boolean' || value instanceof Uint8Array;
+
+/** The error names the operator if the left operand's type has neither it nor, like strings and times, methods. */
+const operator = (name: string, hasIt: (value: Value) => boolean, run: Binary): Record<string, Binary> => ({
+  [name]: (a, b) => {
+    if (hasIt(a) || typeof a === 'string' || a instanceof Timestamp || a instanceof Duration) return run(a, b);
+    throw new NoOverload(`no such overload: ${name}`);
+  },
+});
+
 /** Binary operators that evaluate both sides. */
-export const BINARY: Readonly<Record<string, (a: Value, b: Value) => Value>> = {
-  '_+_': add,
-  '_-_': subtract,
-  '_*_': multiply,
-  '_/_': divide,
-  '_%_': modulo,
+export const BINARY: Readonly<Record<string, Binary>> = {
+  ...operator('_+_', isAddable, add),
+  ...operator('_-_', isNumeric, subtract),
+  ...operator('_*_', isNumeric, multiply),
+  ...operator('_/_', isNumeric, divide),
+  ...operator('_%_', isInteger, modulo),
   '_==_': equalOperands,
   '_!=_': differ,
-  '_<_': (a, b) => compare(a, b) < 0,
-  '_<=_': (a, b) => compare(a, b) <= 0,
-  '_>_': (a, b) => compare(a, b) > 0,
-  '_>=_': (a, b) => compare(a, b) >= 0,
+  ...operator('_<_', isOrdered, (a, b) => compare(a, b) < 0),
+  ...operator('_<=_', isOrdered, (a, b) => compare(a, b) <= 0),
+  ...operator('_>_', isOrdered, (a, b) => compare(a, b) > 0),
+  ...operator('_>=_', isOrdered, (a, b) => compare(a, b) >= 0),
   '@in': contains,
 };

@@ -5,6 +5,7 @@ import {
   goValueType,
   isNumeric,
   NONE,
+  Opaque,
   Optional,
   plainText,
   typeName,
@@ -55,6 +56,7 @@ export function isPresent(operand: Value, field: string): boolean {
 
 export function elementAt(container: Value, key: Value): Value {
   if (container instanceof Optional) return optionalMember(container, key);
+  if (key instanceof Opaque) throw new Fault(`invalid qualifier type: cel.${typeName(key).split('.').at(-1)}`);
   const value = find(container, key);
   if (value !== undefined) return value;
   if (container instanceof CelList) throw new Fault(`index out of bounds: ${plainText(key)}`);

@@ -41,6 +41,15 @@ export class Fault {
   }
 }
 
+/** Ends an evaluation as a panic does upstream: unlike a {@link Fault}, nothing in the expression takes it up. */
+export class Abort {
+  readonly message: string;
+
+  constructor(message: string) {
+    this.message = message;
+  }
+}
+
 /** Two values cannot be compared. `==` fails with it, while `!=` is true. */
 export class Incomparable extends Fault {}
 
@@ -106,6 +115,10 @@ export const NONE = new Optional(undefined);
 export abstract class Opaque {
   abstract readonly type: CelType;
   abstract equals(other: Opaque): boolean;
+  /** Go's name of its type, if a Go map cannot look it up. */
+  get unhashableType(): string | undefined {
+    return undefined;
+  }
   /** Size as the cost of comparing sees it. */
   get size(): number {
     return 1;
@@ -142,9 +155,15 @@ export abstract class CelList implements Iterable<Value> {
     return items;
   }
 
-  /** Equality with a list of the same size. */
+  /** Whether an item is equal to the value. */
+  includes(value: Value): boolean {
+    for (const item of this) if (equal(item, value)) return true;
+    return false;
+  }
+
+  /** Equality with a list of the same size. As upstream, items that cannot be compared count as equal. */
   equals(other: CelList): boolean {
-    for (let i = 0; i < this.size; i++) if (!equal(this.at(i), other.at(i))) return false;
+    for (let i = 0; i < this.size; i++) if (equality(this.at(i), other.at(i)) === false) return false;
     return true;
   }
 
@@ -167,6 +186,12 @@ export class ArrayList extends CelList {
 
   at(index: number): Value {
     return this.items[index]!;
+  }
+
+  /** Upstream's own lists put the value on the left, and {@link equality} is not symmetric. */
+  override includes(value: Value): boolean {
+    for (const item of this) if (equal(value, item)) return true;
+    return false;
   }
 
   override toArray(from = 0, to: number = this.size): Value[] {
@@ -209,7 +234,7 @@ export abstract class CelMap {
   equals(other: CelMap): boolean {
     for (const key of this.keys()) {
       const theirs = other.get(key);
-      if (theirs === undefined || !equal(this.get(key)!, theirs)) return false;
+      if (theirs === undefined || equality(this.get(key)!, theirs) === false) return false;
     }
     return true;
   }
@@ -333,8 +358,13 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }
 
-/** Equality of CEL: numbers compare by value across their types; values of other types are different. */
-export function equal(a: Value, b: Value): boolean {
+export const equal = (a: Value, b: Value): boolean => equality(a, b) === true;
+
+/**
+ * Equality of CEL: numbers compare by value across their types; values of other types are different. Undefined if `a` is a
+ * library's value and `b` is of another type, other than null.
+ */
+export function equality(a: Value, b: Value): boolean | undefined {
   spend(typeof a === 'string' ? 2 + (a.length >> 5) : 4);
   if (typeof a === 'string' || typeof a === 'boolean' || a === null) return a === b;
   if (isNumeric(a)) return isNumeric(b) && orderNumbers(numberOf(a), numberOf(b)) === 0;
@@ -346,10 +376,11 @@ export function equal(a: Value, b: Value): boolean {
   if (a instanceof TypeValue) return b instanceof TypeValue && a.name === b.name;
   if (a instanceof Optional) {
     if (!(b instanceof Optional) || a.present !== b.present) return false;
-    return !a.present || equal(a.value, b.value);
+    return !a.present || equality(a.value, b.value);
   }
   spend(100 + 10 * (a.textLength + (b instanceof Opaque ? b.textLength : 0)));
-  return b instanceof Opaque && a.type.name === b.type.name && a.equals(b);
+  if (b === null) return false;
+  return b instanceof Opaque && a.type.name === b.type.name ? a.equals(b) : undefined;
 }
 
 const order = <T>(a: T, b: T): number => (a < b ? -1 : a > b ? 1 : 0);

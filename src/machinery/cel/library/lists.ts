@@ -59,8 +59,7 @@ function some(list: CelList, test: (item: Value) => boolean): boolean {
   return false;
 }
 
-const contains = (list: CelList, value: Value): boolean => indexOf(list, value) >= 0n;
-const containsAll = (list: CelList, values: CelList): boolean => !some(values, (value) => !contains(list, value));
+const containsAll = (list: CelList, values: CelList): boolean => !some(values, (value) => !list.includes(value));
 
 function slice(list: CelList, from: bigint, to: bigint): ArrayList {
   const what = `cannot slice(${from}, ${to})`;
@@ -98,12 +97,12 @@ function sortByKeys(list: CelList, keys: CelList): CelList {
 
 function distinct(list: CelList): ArrayList {
   const out = new ArrayList([]);
-  for (const item of list) if (!contains(out, item)) out.push(item);
+  for (const item of list) if (!out.includes(item)) out.push(item);
   return out;
 }
 
 const includes = (target: Value, value: Value): boolean =>
-  target instanceof CelList ? contains(target, value) : equal(target, value);
+  target instanceof CelList ? indexOf(target, value) >= 0n : equal(target, value);
 
 const MAX_RANGE = 1_000_000n;
 
@@ -173,7 +172,7 @@ export const sets: readonly Definition[] = [
   [
     'list_sets_intersects_list',
     'sets.intersects(list(T), list(T)): bool',
-    (a: CelList, b: CelList) => some(a, (item) => contains(b, item)),
+    (a: CelList, b: CelList) => some(a, (item) => b.includes(item)),
   ],
 ];
 

@@ -14,6 +14,10 @@ class Semver extends Opaque {
     this.pre = pre;
   }
 
+  override get unhashableType(): string {
+    return 'cel.Semver';
+  }
+
   override get textLength(): number {
     return this.pre.reduce((sum, part) => sum + part.length + 1, 0);
   }
