@@ -1,11 +1,14 @@
 /** Checks the allocations of a scenario against the API's rules. It shares no code with the scheduler, and searches nothing. */
 import type { Tree } from '../../e2e/api.ts';
+import { HARD_SELECTORS } from './hard-scenario.ts';
 import { type Scenario, SELECTORS } from './scenario.ts';
 
 interface Published {
   device: Tree;
   slice: Tree;
 }
+
+const TESTS = new Map([...SELECTORS, ...HARD_SELECTORS]);
 
 const idOf = ({ driver, pool, device }: Tree): string => `${driver}/${pool}/${device}`;
 /** The scenarios use whole numbers and Gi. */
@@ -42,7 +45,7 @@ function reaches(node: Tree, { slice, device }: Published): boolean {
 function matches({ classes }: Scenario, request: Tree, { slice, device }: Published): boolean {
   const [, ...ofClass] = classes.find(({ metadata }) => metadata.name === request.deviceClassName).spec.selectors;
   return [...ofClass, ...(request.selectors ?? [])].every(({ cel }) =>
-    SELECTORS.get(cel.expression.replaceAll(slice.driver, 'D'))!(device),
+    TESTS.get(cel.expression.replaceAll(slice.driver, 'D'))!(device),
   );
 }
 
@@ -129,8 +132,13 @@ function* sharingFaults(scenario: Scenario, claims: readonly Tree[]): Generator<
   }
   for (const { spec } of scenario.slices.filter((one) => one.spec.sharedCounters)) {
     const used = [...uses.keys()].map((id) => usable.get(id)).filter((one) => one?.slice.pool.name === spec.pool.name);
-    const cores = sum(used.map((one) => amount(one!.device.consumesCounters[0].counters.cores.value)));
-    if (cores > amount(spec.sharedCounters[0].counters.cores.value)) yield `${spec.pool.name} is over its counter`;
+    const consumed = used.flatMap((one) => one!.device.consumesCounters);
+    for (const { name, counters } of spec.sharedCounters)
+      for (const [counter, { value }] of Object.entries<Tree>(counters)) {
+        const amounts = consumed.filter((one) => one.counterSet === name).map((one) => one.counters[counter]?.value);
+        if (sum(amounts.map((one) => amount(one ?? '0'))) > amount(value))
+          yield `${spec.pool.name} is over its counter`;
+      }
   }
 }
 

@@ -7,7 +7,7 @@ import type { Scenario, Step } from './scenario.ts';
 import { claimsOf, createSite, createStep, podsOf, type Writer } from './site.ts';
 
 /** For kube-scheduler's informers. */
-const CATCH_UP_MS = 500;
+export const CATCH_UP_MS = 500;
 const PATIENCE_MS = 15_000;
 
 export const writerOf = (api: Api): Writer => ({
@@ -31,7 +31,7 @@ function comparable({ spec, status }: Tree): Tree {
 }
 
 /** Undefined until the scheduler has decided. The nodes of other seeds change the counts in a message. */
-async function outcomeOf(api: Api, namespace: string, { pod: { metadata }, isPinned }: Step): Promise<Tree> {
+export async function outcomeOf(api: Api, namespace: string, { pod: { metadata }, isPinned }: Step): Promise<Tree> {
   const { spec, status } = await succeeded(api.get(`${podsOf(namespace)}/${metadata.name}`));
   if (spec.nodeName === undefined) {
     const { reason, message } = status.conditions?.[0] ?? {};
@@ -59,6 +59,7 @@ export async function compare(
   sides: readonly [ours: Api, theirs: Api],
   scenario: Scenario,
   tally: Tally,
+  check: typeof faultsOf = faultsOf,
 ): Promise<void> {
   const { name } = scenario;
   await Promise.all(sides.map((api) => createSite(writerOf(api), scenario)));
@@ -83,6 +84,6 @@ export async function compare(
     if (!ours.isPlaced)
       await Promise.all(sides.map((api) => succeeded(api.delete(`${podsOf(name)}/${step.pod.metadata.name}`))));
   }
-  const faults = faultsOf(scenario, await itemsOf(sides[0], claimsOf(name)), await itemsOf(sides[0], podsOf(name)));
+  const faults = check(scenario, await itemsOf(sides[0], claimsOf(name)), await itemsOf(sides[0], podsOf(name)));
   if (faults.length > 0) throw new Error(faults.join('\n'));
 }

@@ -11,18 +11,22 @@ import { Tally as Checks } from '../../faults/tally.ts';
 import { BINARIES, RELEASE } from '../../reference/release.ts';
 import { startLocalCluster } from '../../support/local-cluster.ts';
 import { compare, type Tally } from './compare.ts';
+import { compareHard, type HardTally } from './compare-hard.ts';
 import { handOver } from './handover.ts';
+import { hardScenarioOf } from './hard-scenario.ts';
+import { mixedTypeScenarios } from './mixed-types.ts';
 import { scenarioOf } from './scenario.ts';
 import { DRA } from './site.ts';
 
 const CONCURRENCY = 8;
 const SCHEDULER = ['--leader-elect=false', '--secure-port=0', '--kube-api-qps=500'];
 
-const { first, seeds } = new Command('test/upstream/devices/main.ts')
+const { first, seeds, hardSeeds } = new Command('test/upstream/devices/main.ts')
   .option('--first <seed>', 'the first seed', integer(1, 1e9), 1)
   .option('--seeds <n>', 'how many seeds to run', integer(1, 10_000), 40)
+  .option('--hard-seeds <n>', 'how many seeds of hard claims to run', integer(0, 10_000), 14)
   .parse()
-  .opts<{ first: number; seeds: number }>();
+  .opts<{ first: number; seeds: number; hardSeeds: number }>();
 
 const checks = new Checks();
 
@@ -36,6 +40,20 @@ async function compareSeeds(sides: readonly [Api, Api]): Promise<void> {
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, work));
   checks.verify(`${tally.placed} pods placed, ${tally.unplaced} not`, tally.placed > 0 ? [] : ['no pod was placed']);
+}
+
+async function compareMixedTypes(sides: readonly [Api, Api]): Promise<void> {
+  for (const [expression, scenario] of mixedTypeScenarios())
+    await checks.check(expression, () => compare(sides, scenario, { placed: 0, unplaced: 0 }, () => []));
+}
+
+/** One at a time, because kube-scheduler's limit is on time. */
+async function compareHardSeeds(sides: readonly [Api, Api]): Promise<void> {
+  const tally: HardTally = { ours: {}, theirs: {} };
+  for (let seed = first; seed < first + hardSeeds; seed++)
+    await checks.check(`hard seed ${seed}`, () => compareHard(sides, hardScenarioOf(seed), tally));
+  const faults = hardSeeds > 0 && tally.theirs.placed === undefined ? ['kube-scheduler placed no pod'] : [];
+  checks.verify(`hard claims: ${JSON.stringify(tally)}`, faults);
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-devices-'));
@@ -56,7 +74,10 @@ try {
   running.push(reference, scheduler);
   scheduler.start(join(BINARIES, 'kube-scheduler'), [`--kubeconfig=${reference.kubeconfig}`, ...SCHEDULER]);
   const { kubeconfig } = gunwale.run();
-  await compareSeeds([new Api(kubeconfig), new Api(reference.kubeconfig)]);
+  const sides = [new Api(kubeconfig), new Api(reference.kubeconfig)] as const;
+  await compareSeeds(sides);
+  await compareMixedTypes(sides);
+  await compareHardSeeds(sides);
   await checks.check('handovers', async () => console.log(await handOver(kubeconfig, folder)));
 } catch (error) {
   checks.verify('the run itself', [String((error as Error).stack)]);

@@ -1,6 +1,6 @@
 /** Makes the nodes, devices, claims and pods of a seed. Seeds share no node, driver or namespace. */
 import type { Tree } from '../../e2e/api.ts';
-import { seededRandom } from '../../support/seeded-random.ts';
+import { Dice } from './dice.ts';
 
 export const SITE_LABEL = 'example.com/site';
 const RACK_LABEL = 'example.com/rack';
@@ -50,28 +50,21 @@ export interface Scenario {
   steps: Step[];
 }
 
-class Generator {
+class Generator extends Dice {
   readonly name: string;
   readonly driver: string;
   readonly nodes: string[];
-  readonly #random: () => number;
   /** Upstream does not give counters back when a taint or constraint rejects a device, so no seed has both. */
   readonly #hasCounters: boolean;
   readonly #claimNames: string[] = [];
 
   constructor(seed: number) {
+    super(seed);
     this.name = `seed-${seed}`;
     this.driver = `${this.name}.example.com`;
     this.nodes = ['a', 'b', 'c'].map((node) => `${this.name}-${node}`);
-    this.#random = seededRandom(seed);
     this.#hasCounters = seed % 3 === 0;
   }
-
-  chance = (probability: number): boolean => this.#random() < probability;
-  below = (count: number): number => Math.floor(this.#random() * count);
-  oneOf = <T>(items: readonly T[]): T => items[this.below(items.length)]!;
-  some = <T>(least: number, most: number, make: (i: number) => T): T[] =>
-    Array.from({ length: least + this.below(most - least + 1) }, (_, i) => make(i));
 
   #device(index: number, hasAllAttributes = false): Tree {
     const isShared = !this.#hasCounters && this.chance(0.2);
@@ -220,14 +213,18 @@ class Generator {
   }
 }
 
+export function nodeOf(name: string, labels: Tree = {}): Tree {
+  const allocatable = { cpu: '64', memory: '256Gi', pods: '110' };
+  return {
+    metadata: { name, labels: { 'kubernetes.io/hostname': name, ...labels } },
+    status: { allocatable, capacity: allocatable, conditions: [{ type: 'Ready', status: 'True' }] },
+  };
+}
+
 export function scenarioOf(seed: number, hasRules: boolean): Scenario {
   const generator = new Generator(seed);
   const { name } = generator;
-  const allocatable = { cpu: '64', memory: '256Gi', pods: '110' };
-  const nodes = generator.nodes.map((node, i) => ({
-    metadata: { name: node, labels: { 'kubernetes.io/hostname': node, [SITE_LABEL]: name, [RACK_LABEL]: `${i >> 1}` } },
-    status: { allocatable, capacity: allocatable, conditions: [{ type: 'Ready', status: 'True' }] },
-  }));
+  const nodes = generator.nodes.map((node, i) => nodeOf(node, { [SITE_LABEL]: name, [RACK_LABEL]: `${i >> 1}` }));
   const [classes, slices, rules] = [generator.classes(), generator.slices(), generator.rules()];
   const steps = Array.from({ length: 10 }, (_, i) => generator.step(i, i < 7));
   return { name, nodes, classes, slices, rules: hasRules ? rules : [], steps };

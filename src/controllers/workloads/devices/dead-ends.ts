@@ -8,9 +8,22 @@ import { type Branch, failsOnConstraint, type Picks } from './picks.ts';
 import type { Counters, Device } from './pools.ts';
 import type { Alternative, Constraint, Request } from './requests.ts';
 
-/** Each of the two caches of texts is emptied at this size. */
-const MAX_BYTES = 2_000_000;
+const MAX_TABLE_BYTES = 2_000_000;
 const ENTRY_BYTES = 80;
+
+/** It is emptied when it is full. Unlike a cache under the isolate's budget, it gives a repeated search the same steps. */
+class Table extends Map<string, number> {
+  #bytes = 0;
+
+  override set(key: string, value: number): this {
+    if (this.#bytes > MAX_TABLE_BYTES) {
+      this.clear();
+      this.#bytes = 0;
+    }
+    this.#bytes += ENTRY_BYTES + key.length;
+    return super.set(key, value);
+  }
+}
 
 /** The last candidate that consumes a counter. */
 interface LastUse {
@@ -28,12 +41,11 @@ export class DeadEnds {
   readonly #constraints = new Map<Constraint, number>();
   readonly #counters = new Map<Counters, Map<string, LastUse>>();
   /** By state, the first position from which the branch has failed. */
-  readonly #failures = new Map<string, number>();
+  readonly #failures = new Table();
   /** Short names for texts. A name is never used again, so forgetting one loses only matches. */
-  readonly #names = new Map<string, number>();
-  /** By the position of the current request. */
-  readonly #classes = new Map<number, Map<Device, number | undefined>>();
-  readonly #bytes = { failures: 0, names: 0 };
+  readonly #names = new Table();
+  /** By the position of the current request, and the device. */
+  readonly #classes = new Table();
   #count = 0;
 
   private constructor(picks: Picks) {
@@ -68,11 +80,6 @@ export class DeadEnds {
   }
 
   add(state: string, { from }: Branch): void {
-    this.#bytes.failures += ENTRY_BYTES + state.length;
-    if (this.#bytes.failures > MAX_BYTES) {
-      this.#failures.clear();
-      this.#bytes.failures = 0;
-    }
     this.#failures.set(state, from);
   }
 
@@ -96,11 +103,12 @@ export class DeadEnds {
         if (isOpen || last.index > index) facts.add(`${last.id}=${picks.counterLeft(counters!.free, key)}`);
       }
       if (picks.of(device)[0] !== pick) continue;
-      const classes = this.#classes.get(index);
-      const type = classes?.has(device) ? classes.get(device) : yield* this.#classOf(device, index);
-      if (type === undefined) continue;
+      const roles = this.#roles.get(device)!;
+      if (roles.at(-1)!.index <= index) continue;
+      const id = `${index} ${device.order}`;
+      if (!this.#classes.has(id)) this.#classes.set(id, yield* this.#classOf(device, index));
       steps += 15 * picks.of(device).length * (1 + (pick.shares?.length ?? 0));
-      devices.push(`${type}:${this.#useOf(pick, alternative.claim)}`);
+      devices.push(`${this.#classes.get(id)}:${this.#useOf(pick, alternative.claim)}`);
     }
     yield steps + 20 * (facts.size + devices.length);
     const place = needed > 0 ? `${attempt}+${needed}` : `${index}/${picks.countOf(alternative.claim)}`;
@@ -124,9 +132,10 @@ export class DeadEnds {
     return holders.map(({ alternative }) => Number(alternative.claim === claim) + (alternative.isAdmin ? 2 : 0)).join();
   }
 
-  /** Equal for devices that the requests after `index` cannot tell apart. Undefined if they have no use for it. */
-  *#classOf(device: Device, index: number): Sliced<number | undefined> {
+  /** Equal for devices that the requests after `index` cannot tell apart. */
+  *#classOf(device: Device, index: number): Sliced<number> {
     const views: string[] = [];
+    yield 2 * this.#roles.get(device)!.length;
     for (const { number, pick } of this.#roles.get(device)!.filter((role) => role.index > index)) {
       const { alternative, counters, shares, values, isBlocked, hasError } = pick;
       const view = JSON.stringify([
@@ -141,25 +150,11 @@ export class DeadEnds {
       yield 100 + 2 * view.length;
       views.push(`${this.#nameOf(view)}`);
     }
-    const type = views.length === 0 ? undefined : this.#nameOf(views.join());
-    this.#reserveName(0);
-    this.#classes.set(index, (this.#classes.get(index) ?? new Map()).set(device, type));
-    return type;
+    return this.#nameOf(views.join());
   }
 
   #nameOf(text: string): number {
-    if (!this.#names.has(text)) {
-      this.#reserveName(text.length);
-      this.#names.set(text, this.#count++);
-    }
+    if (!this.#names.has(text)) this.#names.set(text, this.#count++);
     return this.#names.get(text)!;
-  }
-
-  #reserveName(length: number): void {
-    this.#bytes.names += ENTRY_BYTES + length;
-    if (this.#bytes.names <= MAX_BYTES) return;
-    this.#names.clear();
-    this.#classes.clear();
-    this.#bytes.names = 0;
   }
 }

@@ -14,8 +14,8 @@ import { AllocationError, type Alternative, type Request } from './requests.ts';
 
 /** The candidates of one search, with their shares and counters: about 10 MB. */
 const MAX_OBJECTS = 100_000;
-/** Pruning needs all candidates, and about as much memory again for each. */
-const MAX_OBJECTS_TO_PRUNE = MAX_OBJECTS / 2;
+/** Pruning needs all candidates, and keeps more about each. */
+const MAX_OBJECTS_TO_PRUNE = MAX_OBJECTS / 4;
 const STEPS_PER_CHOICE = 40;
 /** An easier search is over before pruning would pay. */
 const STEPS_BEFORE_PRUNING = 10_000;

@@ -7,8 +7,8 @@ import { addAmount } from './usage.ts';
 
 /** One counter, or one capacity of a device. */
 interface Supply {
-  /** Equal for the counters or capacities of one name. */
-  kind: string;
+  /** The sums that it is part of: by name, and for a counter also by size, which unites the slices of a chip's memory. */
+  kinds: string[];
   /** The counter set or device that has it. */
   owner: string;
   left: () => bigint;
@@ -65,7 +65,7 @@ export class Supplies {
     }
     const [places, left] = [new Map<string, number>(), new Map<Supply, bigint>()];
     for (const [group, members] of groups) places.set(group, yield* placesFor([...members.values()], left));
-    for (const [{ kind }, amount] of left) addAmount(least, kind, -amount);
+    for (const [{ kinds }, amount] of left) for (const kind of kinds) addAmount(least, kind, -amount);
     return least.values().every((lack) => lack <= 0n) && (yield* canMatch(applicants, (group) => places.get(group)!));
   }
 
@@ -73,20 +73,21 @@ export class Supplies {
   *#consumptionOf(pick: Selection): Sliced<Consumption> {
     const { counters, device, shares } = pick;
     const amounts: Consumption['amounts'] = [];
-    const add = (owner: string, kind: string, amount: bigint, left: Supply['left']): void => {
-      const id = `${owner} ${kind}`;
-      if (!this.#supplies.has(id)) this.#supplies.set(id, { kind, owner, left });
+    const add = (owner: string, kinds: string[], amount: bigint, left: Supply['left']): void => {
+      const id = `${owner} ${kinds[0]}`;
+      if (!this.#supplies.has(id)) this.#supplies.set(id, { kinds, owner, left });
       amounts.push([this.#supplies.get(id)!, amount]);
     };
     for (const [i, { capacity, amount }] of (shares ?? []).entries())
-      add(device.id, `capacity ${capacity}`, amount, () => this.#picks.capacityLeft(pick, i));
+      add(device.id, [`capacity ${capacity}`], amount, () => this.#picks.capacityLeft(pick, i));
     for (const [key, amount] of (shares === undefined && counters?.amounts) || []) {
       const [set, name] = key.split('/');
-      add(`${device.pool.id} ${set}`, `counter ${name}`, amount, () => this.#picks.counterLeft(counters!.free, key));
+      const kinds = [`counter ${name}`, `size ${counters!.free.get(key)}`];
+      add(`${device.pool.id} ${set}`, kinds, amount, () => this.#picks.counterLeft(counters!.free, key));
     }
     yield 20 + 60 * amounts.length;
     const byKind = new Map<string, bigint>();
-    for (const [{ kind }, amount] of amounts) addAmount(byKind, kind, amount);
+    for (const [{ kinds }, amount] of amounts) for (const kind of kinds) addAmount(byKind, kind, amount);
     const consumption = amounts.length === 0 ? NO_CONSUMPTION : { group: amounts[0]![0].owner, amounts, byKind };
     this.#consumptions.set(pick, consumption);
     return consumption;

@@ -12,8 +12,11 @@ import type { Scenario } from '../../../upstream/devices/scenario.ts';
 /** What the scheduler gives the first node. */
 const NODE_STEPS = 50_000_000;
 
-function finish<T>(work: Sliced<T>): T {
-  for (let next = work.next(); ; next = work.next()) if (next.done) return next.value;
+export function finish<T>(work: Sliced<T>, meter = { work: 0 }): T {
+  for (let next = work.next(); ; next = work.next()) {
+    if (next.done) return next.value;
+    meter.work += next.value;
+  }
 }
 
 export interface Options {
@@ -23,7 +26,7 @@ export interface Options {
   allocated?: Tree[];
 }
 
-/** The outcome is `REQUEST=DEVICE` for each pick, or why there is none. */
+/** The outcome is `REQUEST=DEVICE` for each pick, or why there is none. `work` is the steps that it has yielded. */
 export function search({ classes, slices, nodes, steps }: Scenario, options: Options = {}) {
   const catalog = new Catalog(
     undefined,
@@ -34,13 +37,16 @@ export function search({ classes, slices, nodes, steps }: Scenario, options: Opt
   catalog.usage.add(options.allocated ?? []);
   const parts = finish(finish(Pools.of(slices, undefined)).reachedBy(nodes[0]));
   const requests = steps[0]!.claims.flatMap(({ spec }, i) => requestsOf(spec.devices, i));
+  // The API's default.
+  for (const one of requests.flat()) if (one.count === 0) one.count = 1;
   const one = new Search(catalog, requests, parts, options.stepsBeforePruning);
+  const meter = { work: 0 };
   try {
-    const solution = finish(one.run(options.limit ?? NODE_STEPS));
-    if (typeof solution === 'string') return { outcome: solution, steps: one.steps };
-    return { outcome: solution.map((pick) => `${pick.alternative.name}=${pick.device.spec.name}`), steps: one.steps };
+    const solution = finish(one.run(options.limit ?? NODE_STEPS), meter);
+    if (typeof solution === 'string') return { outcome: solution, ...meter };
+    return { outcome: solution.map((pick) => `${pick.alternative.name}=${pick.device.spec.name}`), ...meter };
   } catch (error) {
     if (!(error instanceof AllocationError)) throw error;
-    return { outcome: `error in claim ${error.claim}${error.message}`, steps: one.steps };
+    return { outcome: `error in claim ${error.claim}${error.message}`, ...meter };
   }
 }

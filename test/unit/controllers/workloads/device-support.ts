@@ -32,13 +32,23 @@ export const addSlice = (cluster: Cluster, nodeName: string, devices: Tree[]) =>
 
 export const request = (more: object = {}, name = 'gpu') => ({ name, exactly: { deviceClassName: 'gpu', ...more } });
 
+/** Three devices on each PCIe root. */
+export const triples = (roots: number) =>
+  gpus(3 * roots, (i) => ({ attributes: { root: { int: Math.floor(i / 3) } } }));
+
+/** 16 pairs, each on one root. No bound sees that 15 {@link triples} are too few, so the search explodes there. */
+export const PAIRS = {
+  requests: Array.from({ length: 16 }, (_, i) => request({ count: 2 }, `r${i}`)),
+  constraints: Array.from({ length: 16 }, (_, i) => ({ matchAttribute: `${DRIVER}/root`, requests: [`r${i}`] })),
+};
+
 export const addClaim = (cluster: Cluster, name: string, requests: Tree[] = [request()], more: object = {}) =>
   cluster.api.create(CLAIMS, { metadata: { name }, spec: { devices: { requests, ...more } } });
 
-export const addTemplate = (cluster: Cluster, requests: Tree[] = [request()]) =>
+export const addTemplate = (cluster: Cluster, requests: Tree[] = [request()], more: object = {}) =>
   cluster.api.create(`${DRA}/namespaces/default/resourceclaimtemplates`, {
     metadata: { name: 'gpu' },
-    spec: { spec: { devices: { requests } } },
+    spec: { spec: { devices: { requests, ...more } } },
   });
 
 export const FROM_TEMPLATE = { resourceClaims: [{ name: 'gpu', resourceClaimTemplateName: 'gpu' }] };

@@ -18,9 +18,11 @@ import {
   FROM_TEMPLATE,
   FULL,
   gpus,
+  PAIRS,
   request,
   rest,
   SLICES,
+  triples,
   using,
 } from './device-support.ts';
 import { addNode, cpu, fateOf, schedule } from './scheduler-support.ts';
@@ -132,9 +134,6 @@ test('the device of a pod that is deleted during its allocation is freed', async
   expect(await allDevices(cluster)).toEqual(['a/gpu-0']);
 });
 
-/** More requests for one device than there are devices: every order of them is tried. */
-const pigeons = (count: number) => Array.from({ length: count }, (_, i) => request({}, `r${i}`));
-
 async function stepsOf(work: () => Promise<unknown>): Promise<number> {
   let steps = 0;
   const { count } = StepMeter.prototype;
@@ -147,14 +146,14 @@ async function stepsOf(work: () => Promise<unknown>): Promise<number> {
 }
 
 test('a search that explodes is stopped, says so, is not repeated for other pods, and resumes after a change', async () => {
-  await addSlice(cluster, 'a', gpus(19));
-  const steps = await stepsOf(() => claimAndSchedule(cluster, 'hard', pigeons(20)));
+  await addSlice(cluster, 'a', triples(15));
+  const steps = await stepsOf(() => claimAndSchedule(cluster, 'hard', PAIRS.requests, PAIRS));
   expect(await fateOf(cluster, 'hard')).toContain(
     '1 timed out trying to allocate devices (the search reached its limit of steps)',
   );
   expect(steps).toBeLessThan(100_000_000);
   expect(await stepsOf(() => schedule(cluster, 'plain'))).toBeLessThan(steps / 20);
-  await cluster.api.mergePatch(`${SLICES}/a`, { spec: { devices: gpus(20) } });
+  await cluster.api.mergePatch(`${SLICES}/a`, { spec: { devices: triples(16) } });
   await rest(cluster, 10_000);
   expect(await fateOf(cluster, 'hard')).toBe('a');
   await schedule(cluster, 'last');
@@ -163,17 +162,17 @@ test('a search that explodes is stopped, says so, is not repeated for other pods
 
 test('a node on which the search explodes does not rule out one where it is easy', async () => {
   await addNode(cluster, 'b');
-  await addSlice(cluster, 'a', gpus(19));
-  await addSlice(cluster, 'b', gpus(20));
-  expect(await claimAndSchedule(cluster, 'p', pigeons(20))).toBe('b');
+  await addSlice(cluster, 'a', triples(15));
+  await addSlice(cluster, 'b', triples(16));
+  expect(await claimAndSchedule(cluster, 'p', PAIRS.requests, PAIRS)).toBe('b');
 });
 
 test('a pod whose search explodes on one node keeps its nomination on another', async () => {
   await addNode(cluster, 'b');
-  await addSlice(cluster, 'a', gpus(19));
-  await addSlice(cluster, 'b', gpus(20));
+  await addSlice(cluster, 'a', triples(15));
+  await addSlice(cluster, 'b', triples(16));
   await createPod(cluster, 'victim', { ...cpu('4'), nodeName: 'b' });
-  await addClaim(cluster, 'urgent', pigeons(20));
+  await addClaim(cluster, 'urgent', PAIRS.requests, PAIRS);
   await createPod(cluster, 'urgent', { ...using('urgent'), ...cpu('1'), priorityClassName: 'system-cluster-critical' });
   await cluster.settle();
   await schedule(cluster, 'unrelated');
@@ -183,8 +182,8 @@ test('a pod whose search explodes on one node keeps its nomination on another', 
 });
 
 test('a hard pod does not hold up a replica whose claim is easy', async () => {
-  await addSlice(cluster, 'a', gpus(19));
-  await addTemplate(cluster, pigeons(20));
+  await addSlice(cluster, 'a', triples(15));
+  await addTemplate(cluster, PAIRS.requests, PAIRS);
   expect(await schedule(cluster, 'hard', FROM_TEMPLATE)).toContain('timed out');
   await cluster.api.delete(`${DRA}/namespaces/default/resourceclaimtemplates/gpu`, {});
   await addTemplate(cluster);
