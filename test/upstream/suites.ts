@@ -89,7 +89,7 @@ export const deviceComparison = (): Suite =>
   comparison(
     'devices',
     'Devices are allocated as by kube-scheduler, and never twice across a handover',
-    node('test/upstream/devices/main.ts', '--seeds', '300', '--hard-seeds', '140'),
+    node('test/upstream/devices/main.ts', '--seeds', '300', '--hard-seeds', '180'),
   );
 
 export const workloadMutations = (): Suite =>

@@ -170,6 +170,35 @@ class Generator extends Dice {
     return { devices, sharedCounters, claims: [{ requests, constraints }] };
   }
 
+  /** No two devices are alike. Each is cheap in one counter and dear in another, and few sets of them fit. */
+  knapsack(): Problem {
+    const [count, names] = [this.between(4, 8), this.some(2, 3, (i) => `counter-${i}`)];
+    const costs = this.some(24, 48, () => {
+      const weights = names.map(() => this.between(1, 100));
+      const scale = this.between(950, 1_050) / weights.reduce((a, b) => a + b);
+      return weights.map((weight) => Math.ceil(weight * scale));
+    });
+    const countersOf = (values: number[]): Tree => amounts(Object.fromEntries(values.map((one, i) => [names[i], one])));
+    const devices = costs.map((cost) =>
+      this.#device({}, { consumesCounters: [{ counterSet: 'chip', counters: countersOf(cost) }] }),
+    );
+    const limits = names.map(() => Math.round((count * this.between(965, 995)) / names.length));
+    const sharedCounters = [{ name: 'chip', counters: countersOf(limits) }];
+    return { devices, sharedCounters, claims: [{ requests: [this.#request(this.#ask(count))], constraints: [] }] };
+  }
+
+  /** Groups of devices, each on one PCIe root, that leave few devices over. */
+  groups(): Problem {
+    const requests = this.some(4, 8, () =>
+      this.#request(this.#ask(this.between(2, 4), this.oneOf([undefined, under('model', 2)]))),
+    );
+    const devices = this.some(requests.length - 1, requests.length + 1, (root) =>
+      this.some(3, 6, () => this.#device({ root })),
+    ).flat();
+    const constraints = requests.map((one) => this.#constraint('match', 'root', [one]));
+    return { devices, claims: [{ requests, constraints }] };
+  }
+
   /** Shares that nearly fill the devices of a NUMA node. */
   capacities(): Problem {
     const size = this.between(3, 8);
@@ -186,7 +215,17 @@ class Generator extends Dice {
   }
 }
 
-const FAMILIES = ['match', 'pairs', 'distinct', 'overlap', 'prioritized', 'counters', 'capacities'] as const;
+const FAMILIES = [
+  'match',
+  'pairs',
+  'distinct',
+  'overlap',
+  'prioritized',
+  'counters',
+  'capacities',
+  'knapsack',
+  'groups',
+] as const;
 
 /** The objects of a node with one pool, a class with the driver's devices, and one pod with all claims. */
 export function siteOf(name: string, { devices, sharedCounters, claims: specs }: Problem): Scenario {

@@ -24,7 +24,7 @@ const SCHEDULER = ['--leader-elect=false', '--secure-port=0', '--kube-api-qps=50
 const { first, seeds, hardSeeds } = new Command('test/upstream/devices/main.ts')
   .option('--first <seed>', 'the first seed', integer(1, 1e9), 1)
   .option('--seeds <n>', 'how many seeds to run', integer(1, 10_000), 40)
-  .option('--hard-seeds <n>', 'how many seeds of hard claims to run', integer(0, 10_000), 14)
+  .option('--hard-seeds <n>', 'how many seeds of hard claims to run', integer(0, 10_000), 18)
   .parse()
   .opts<{ first: number; seeds: number; hardSeeds: number }>();
 

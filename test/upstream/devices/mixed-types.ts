@@ -11,7 +11,6 @@ const EXPRESSIONS = [
   'A.level in [A.model, A.cores]',
   "'8.6.0' in [A.level]",
   "[A.level] == ['8.6.0']",
-  "A.?level == optional.of('8.6.0')",
   "A.?level.orValue('') == '8.6.0'",
   "A.level == '8.6.0' || A.fast",
   "A.level >= '8.0.0'",

@@ -7,8 +7,8 @@ import { addAmount } from './usage.ts';
 
 /** One counter, or one capacity of a device. */
 interface Supply {
-  /** The sums that it is part of: by name, and for a counter also by size, which unites the slices of a chip's memory. */
-  kinds: string[];
+  /** The sums that it is part of, each with its weight there. What requests need of a sum cannot exceed what is left. */
+  kinds: [name: string, weight: bigint][];
   /** The counter set or device that has it. */
   owner: string;
   left: () => bigint;
@@ -27,11 +27,20 @@ interface Want {
   usable: readonly Selection[];
 }
 
+/** Far above any amount, so that fractions of it are precise. */
+const WHOLE = 2n ** 112n;
 const NO_CONSUMPTION: Consumption = { group: '', amounts: [], byKind: new Map() };
 
 const ascending = (amounts: bigint[]): bigint[] => amounts.sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
 const total = (amounts: readonly bigint[]): bigint => amounts.reduce((a, b) => a + b, 0n);
 const consumes = ({ counters, shares }: Selection): boolean => (shares ?? counters) !== undefined;
+
+/** The sum by size unites the slices of a chip's memory. That of all counters catches devices that trade one for another. */
+const kindsOfCounter = (name: string, size: bigint): Supply['kinds'] => [
+  [`counter ${name}`, 1n],
+  [`size ${size}`, 1n],
+  ['fraction', size > 0n ? WHOLE / size : 0n],
+];
 
 export class Supplies {
   readonly #picks: Picks;
@@ -65,7 +74,8 @@ export class Supplies {
     }
     const [places, left] = [new Map<string, number>(), new Map<Supply, bigint>()];
     for (const [group, members] of groups) places.set(group, yield* placesFor([...members.values()], left));
-    for (const [{ kinds }, amount] of left) for (const kind of kinds) addAmount(least, kind, -amount);
+    for (const [{ kinds }, amount] of left)
+      for (const [kind, weight] of kinds) addAmount(least, kind, -amount * weight);
     return least.values().every((lack) => lack <= 0n) && (yield* canMatch(applicants, (group) => places.get(group)!));
   }
 
@@ -73,21 +83,22 @@ export class Supplies {
   *#consumptionOf(pick: Selection): Sliced<Consumption> {
     const { counters, device, shares } = pick;
     const amounts: Consumption['amounts'] = [];
-    const add = (owner: string, kinds: string[], amount: bigint, left: Supply['left']): void => {
-      const id = `${owner} ${kinds[0]}`;
+    const add = (owner: string, kinds: Supply['kinds'], amount: bigint, left: Supply['left']): void => {
+      const id = `${owner} ${kinds[0]![0]}`;
       if (!this.#supplies.has(id)) this.#supplies.set(id, { kinds, owner, left });
       amounts.push([this.#supplies.get(id)!, amount]);
     };
     for (const [i, { capacity, amount }] of (shares ?? []).entries())
-      add(device.id, [`capacity ${capacity}`], amount, () => this.#picks.capacityLeft(pick, i));
+      add(device.id, [[`capacity ${capacity}`, 1n]], amount, () => this.#picks.capacityLeft(pick, i));
     for (const [key, amount] of (shares === undefined && counters?.amounts) || []) {
       const [set, name] = key.split('/');
-      const kinds = [`counter ${name}`, `size ${counters!.free.get(key)}`];
+      const kinds = kindsOfCounter(name!, counters!.free.get(key) ?? 0n);
       add(`${device.pool.id} ${set}`, kinds, amount, () => this.#picks.counterLeft(counters!.free, key));
     }
     yield 20 + 60 * amounts.length;
     const byKind = new Map<string, bigint>();
-    for (const [{ kinds }, amount] of amounts) for (const kind of kinds) addAmount(byKind, kind, amount);
+    for (const [{ kinds }, amount] of amounts)
+      for (const [kind, weight] of kinds) addAmount(byKind, kind, amount * weight);
     const consumption = amounts.length === 0 ? NO_CONSUMPTION : { group: amounts[0]![0].owner, amounts, byKind };
     this.#consumptions.set(pick, consumption);
     return consumption;
