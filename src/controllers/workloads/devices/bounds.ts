@@ -10,6 +10,8 @@ import { Supplies } from './supplies.ts';
 
 /** Bounds the recursion of a matching. */
 const MAX_REQUESTS_AHEAD = 128;
+/** Each round drops candidates that are too dear, which can make others so. */
+const MAX_ROUNDS = 4;
 
 /** An alternative, with the candidates that it could still take. */
 interface Option {
@@ -37,6 +39,9 @@ export class Bounds {
   readonly #candidates: ReadonlyMap<Alternative, Candidates>;
   readonly #picks: Picks;
   readonly #supplies: Supplies;
+  /** The candidates that no solution of the tested branches has, in the order in which they were found. */
+  readonly #trail: Selection[] = [];
+  readonly #ruledOut = new Set<Selection>();
 
   /** All candidates must have been found. */
   constructor(requests: readonly Request[], candidates: ReadonlyMap<Alternative, Candidates>, picks: Picks) {
@@ -44,37 +49,87 @@ export class Bounds {
     this.#supplies = new Supplies(picks);
   }
 
-  /** False only if the branch has no solution, and reaches no error other than those of its alternative's selectors. */
+  /** For {@link restore}. */
+  get mark(): number {
+    return this.#trail.length;
+  }
+
+  /** Forgets what the tests since `mark` have ruled out. Call it on leaving their branch. */
+  restore(mark: number): void {
+    while (this.#trail.length > mark) this.#ruledOut.delete(this.#trail.pop()!);
+  }
+
+  rulesOut(candidate: Selection): boolean {
+    return this.#ruledOut.has(candidate);
+  }
+
+  /**
+   * False only if the branch has no solution, and reaches no error other than those of its alternative's selectors.
+   * Otherwise it may rule out candidates within the branch.
+   */
   *allow({ index, alternative, from, needed }: Branch): Sliced<boolean> {
     if (needed > 0 && failsOnConstraint(alternative)) return true;
     let needs: Need[] = needed > 0 ? [yield* this.#optionsOf(alternative, from, needed)] : [];
     for (const request of this.#requests.slice(index + 1, index + 1 + MAX_REQUESTS_AHEAD)) {
       // To get that far is an outcome too, whatever follows.
-      if (request.some((one) => failsOnConstraint(one) || this.#candidates.get(one)!.lastError >= 0)) break;
+      if (request.some((one) => this.#canFail(one))) break;
       if (needs.at(-1)?.length === 0) return false;
       const need: Option[] = [];
       for (const one of request) need.push(...(yield* this.#optionsOf(one, 0, one.count)));
       needs.push(need);
     }
+    if (needs.length > 1 || needs[0]?.length !== 1)
+      for (const [i, need] of needs.entries()) needs[i] = yield* this.#possibleAlone(need);
     for (const constraint of constraintsOf(needs))
       if (!constraint.isDistinct && this.#picks.valuesOf(constraint).length === 0)
         needs = yield* this.#narrow(needs, constraint);
-    return (yield* this.#suffice(needs)) && this.#fitClaims(needs);
+    for (let round = 0; round < MAX_ROUNDS; round++) {
+      const tooDear = new Set<Selection>();
+      if (!(yield* this.#suffice(needs, tooDear)) || !this.#fitClaims(needs)) return false;
+      if (tooDear.size === 0) break;
+      for (const one of tooDear) this.#ruleOut(one);
+      const cheap = (option: Option): Option => ({
+        ...option,
+        usable: option.usable.filter((one) => !tooDear.has(one)),
+      });
+      needs = needs.map((need) => need.map(cheap).filter(hasEnough));
+    }
+    return true;
   }
 
-  /** None if the alternative cannot be served even alone. */
+  #canFail(alternative: Alternative): boolean {
+    return failsOnConstraint(alternative) || this.#candidates.get(alternative)!.lastError >= 0;
+  }
+
+  /** The search must still visit the candidates of an alternative with errors, to meet those in order. */
+  #ruleOut(candidate: Selection): void {
+    const { alternative } = candidate;
+    if (this.#canFail(alternative)) return;
+    this.#ruledOut.add(candidate);
+    this.#trail.push(candidate);
+  }
+
+  *#possibleAlone(need: Need): Sliced<Need> {
+    const possible: Option[] = [];
+    for (const option of need) if (yield* this.#suffice([[option]])) possible.push(option);
+    return possible;
+  }
+
+  /** None if the alternative has too few candidates left. */
   *#optionsOf(alternative: Alternative, from: number, wanted: number | undefined): Sliced<Option[]> {
     const [{ found }, picks] = [this.#candidates.get(alternative)!, this.#picks];
     const usable: Selection[] = [];
     let steps = 50;
     for (const one of found.slice(from)) {
+      steps += 3;
+      if (one.isBlocked || one.hasError || this.#ruledOut.has(one)) continue;
       steps += stepsToCheck(one, picks);
-      if (one.isBlocked || one.hasError || picks.isTaken(one)) continue;
-      if (picks.meetsConstraints(one) && picks.hasRoomFor(one)) usable.push(one);
+      if (!picks.isTaken(one) && picks.meetsConstraints(one) && picks.hasRoomFor(one)) usable.push(one);
+      else this.#ruleOut(one);
     }
     yield steps;
     const option = { alternative, count: wanted ?? Math.max(1, found.length), usable };
-    return hasEnough(option) && (yield* this.#suffice([[option]])) ? [option] : [];
+    return hasEnough(option) ? [option] : [];
   }
 
   /** Drops the candidates whose value of a `matchAttribute` has too few devices for the requests that must share it. */
@@ -108,7 +163,7 @@ export class Bounds {
   }
 
   /** A request with several options counts as the smallest of them, with the candidates of all. */
-  *#suffice(needs: readonly Need[]): Sliced<boolean> {
+  *#suffice(needs: readonly Need[], tooDear?: Set<Selection>): Sliced<boolean> {
     if (needs.some((need) => need.length === 0)) return false;
     const wants = needs.map((need) => ({ need, count: fewestOf(need), usable: usableOf(need) }));
     yield wants.reduce((steps, { usable }) => steps + 50 + 3 * usable.length, 50);
@@ -128,7 +183,7 @@ export class Bounds {
       keys: usable.map((one) => (one.shares === undefined ? one.device : one)),
     }));
     if (applicants.length > 1 && !(yield* canMatch(applicants, () => 1))) return false;
-    return yield* this.#supplies.suffice(ordinary);
+    return yield* this.#supplies.suffice(ordinary, tooDear);
   }
 
   #fitClaims(needs: readonly Need[]): boolean {

@@ -17,6 +17,7 @@ const MAX_OBJECTS = 100_000;
 /** Pruning needs all candidates, and keeps more about each. */
 const MAX_OBJECTS_TO_PRUNE = MAX_OBJECTS / 4;
 const STEPS_PER_CHOICE = 40;
+const STEPS_PER_SKIP = 10;
 /** An easier search is over before pruning would pay. */
 const STEPS_BEFORE_PRUNING = 10_000;
 const SOLVED = Symbol('solved');
@@ -113,7 +114,7 @@ export class Search {
     const candidates = this.#candidatesOf(alternative);
     yield* candidates.reach(Infinity);
     for (let i = from; i <= candidates.lastError; i++) {
-      yield this.#count(10);
+      yield this.#count(STEPS_PER_SKIP);
       const pick = candidates.found[i]!;
       if (pick.hasError && !this.#picks.isTaken(pick)) throw this.#catalog.errorOf(alternative, pick.device);
     }
@@ -141,13 +142,19 @@ export class Search {
   *#pick(branch: Branch): Choices {
     const { index, alternative, attempt, from, needed } = branch;
     const [candidates, start] = [this.#candidatesOf(alternative), this.steps];
+    const entered = this.#bounds?.mark ?? 0;
     // After a costly failure, the next choice is tested before it is tried.
     let [testedAt, isSuspect] = [start, false];
     for (let i = from; !this.#isHopeless && (yield* candidates.reach(i + needed)); i++) {
       const pick = candidates.found[i]!;
+      if (this.#bounds?.rulesOut(pick)) {
+        yield this.#count(STEPS_PER_SKIP);
+        continue;
+      }
       yield this.#count(STEPS_PER_CHOICE + stepsToCheck(pick, this.#picks));
       if (!this.#canTake(pick)) continue;
       this.#picks.take(pick);
+      const mark = this.#bounds?.mark ?? 0;
       const next = { index, alternative, attempt, from: i + 1, needed: needed - 1 };
       const state = this.#deadEnds && (yield* this.#counted(this.#deadEnds.stateOf(next)));
       if (state === undefined || !this.#deadEnds!.has(state, next)) {
@@ -158,11 +165,13 @@ export class Search {
         } else if (needed > 1) yield* this.#throwErrors(alternative, i + 1);
         this.#deadEnds?.add(state ?? (yield* this.#counted(this.#deadEnds.stateOf(next))), next);
       }
+      this.#bounds?.restore(mark);
       this.#picks.giveBack();
       if (this.steps - testedAt < Math.max(this.#testSteps, testedAt - start)) continue;
       if (!(yield* this.#isWithinBounds({ ...branch, from: i + 1 }))) break;
       testedAt = this.steps;
     }
+    this.#bounds?.restore(entered);
     yield* this.#throwErrors(alternative, from);
   }
 

@@ -51,12 +51,16 @@ export class Supplies {
     this.#picks = picks;
   }
 
-  /** False only if the requests cannot all be served. None of them may have admin access. */
-  *suffice(wants: readonly Want[]): Sliced<boolean> {
+  /**
+   * False only if the requests cannot all be served. None of them may have admin access. `tooDear` receives the candidates
+   * that would leave too little even for the cheapest others.
+   */
+  *suffice(wants: readonly Want[], tooDear?: Set<Selection>): Sliced<boolean> {
     if (!wants.some(({ usable }) => usable.some(consumes))) return true;
     const groups = new Map<string, Map<object, Consumption>>();
     const applicants: { count: number; keys: string[] }[] = [];
-    const least = new Map<string, bigint>();
+    const lacks = new Map<string, bigint>();
+    const costs: { kind: string; usable: Want['usable']; amounts: bigint[]; marginal: bigint }[] = [];
     for (const { count, usable } of wants) {
       const all: Consumption[] = [];
       for (const one of usable) {
@@ -69,14 +73,23 @@ export class Supplies {
       applicants.push({ count, keys: all.map(({ group }) => group) });
       for (const kind of all[0]!.byKind.keys()) {
         yield 20 + 10 * all.length;
-        addAmount(least, kind, total(ascending(all.map(({ byKind }) => byKind.get(kind) ?? 0n)).slice(0, count)));
+        const amounts = all.map(({ byKind }) => byKind.get(kind) ?? 0n);
+        const cheapest = ascending([...amounts]).slice(0, count);
+        addAmount(lacks, kind, total(cheapest));
+        costs.push({ kind, usable, amounts, marginal: cheapest.at(-1)! });
       }
     }
     const [places, left] = [new Map<string, number>(), new Map<Supply, bigint>()];
     for (const [group, members] of groups) places.set(group, yield* placesFor([...members.values()], left));
     for (const [{ kinds }, amount] of left)
-      for (const [kind, weight] of kinds) addAmount(least, kind, -amount * weight);
-    return least.values().every((lack) => lack <= 0n) && (yield* canMatch(applicants, (group) => places.get(group)!));
+      for (const [kind, weight] of kinds) addAmount(lacks, kind, -amount * weight);
+    if (lacks.values().some((lack) => lack > 0n)) return false;
+    for (const { kind, usable, amounts, marginal } of tooDear ? costs : []) {
+      yield 10 + amounts.length;
+      const most = marginal - lacks.get(kind)!;
+      for (const [i, amount] of amounts.entries()) if (amount > most) tooDear!.add(usable[i]!);
+    }
+    return yield* canMatch(applicants, (group) => places.get(group)!);
   }
 
   /** The counters of a shared device are left out, because only its first share consumes them. */
