@@ -105,6 +105,8 @@ export class DeadEnds {
       if (picks.of(device)[0] !== pick) continue;
       const roles = this.#roles.get(device)!;
       if (roles.at(-1)!.index <= index) continue;
+      // Its counters already say that it cannot be taken.
+      if (pick.shares === undefined && !picks.hasRoomFor(pick)) continue;
       const id = `${index} ${device.order}`;
       if (!this.#classes.has(id)) this.#classes.set(id, yield* this.#classOf(device, index));
       steps += 15 * picks.of(device).length * (1 + (pick.shares?.length ?? 0));
