@@ -78,8 +78,7 @@ export class Bounds {
       for (const one of request) need.push(...(yield* this.#optionsOf(one, 0, one.count)));
       needs.push(need);
     }
-    if (needs.length > 1 || needs[0]?.length !== 1)
-      for (const [i, need] of needs.entries()) needs[i] = yield* this.#possibleAlone(need);
+    for (const [i, need] of needs.entries()) if (need.length > 1) needs[i] = yield* this.#possibleAlone(need);
     for (const constraint of constraintsOf(needs))
       if (!constraint.isDistinct && this.#picks.valuesOf(constraint).length === 0)
         needs = yield* this.#narrow(needs, constraint);
