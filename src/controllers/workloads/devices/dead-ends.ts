@@ -37,6 +37,8 @@ export class DeadEnds {
   readonly #picks: Picks;
   /** The candidates that each device is, with the positions of their requests and numbers for their alternatives. */
   readonly #roles = new Map<Device, { index: number; number: number; pick: Selection }[]>();
+  /** A selector fails on these. */
+  readonly #failing = new Set<Device>();
   /** The position of the last request that each applies to. */
   readonly #constraints = new Map<Constraint, number>();
   readonly #counters = new Map<Counters, Map<string, LastUse>>();
@@ -67,6 +69,7 @@ export class DeadEnds {
           yield 10 + 15 * (pick.counters?.amounts.length ?? 0);
           if (!ends.#roles.has(pick.device)) ends.#roles.set(pick.device, []);
           ends.#roles.get(pick.device)!.push({ index, number, pick });
+          if (pick.hasError) ends.#failing.add(pick.device);
           ends.#noteCounters(pick, index, position);
         }
       }
@@ -105,8 +108,8 @@ export class DeadEnds {
       if (picks.of(device)[0] !== pick) continue;
       const roles = this.#roles.get(device)!;
       if (roles.at(-1)!.index <= index) continue;
-      // Its counters already say that it cannot be taken.
-      if (pick.shares === undefined && !picks.hasRoomFor(pick)) continue;
+      // Its counters already say that it cannot be taken. Only being taken hides the error of a selector, though.
+      if (pick.shares === undefined && !picks.hasRoomFor(pick) && !this.#failing.has(device)) continue;
       const id = `${index} ${device.order}`;
       if (!this.#classes.has(id)) this.#classes.set(id, yield* this.#classOf(device, index));
       steps += 15 * picks.of(device).length * (1 + (pick.shares?.length ?? 0));

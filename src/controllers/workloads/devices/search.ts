@@ -8,7 +8,7 @@ import type { Sliced } from '../../runtime/step-meter.ts';
 import { Bounds } from './bounds.ts';
 import { Candidates, type Catalog, type Selection } from './candidates.ts';
 import { DeadEnds } from './dead-ends.ts';
-import { type Branch, Picks, stepsToCheck } from './picks.ts';
+import { type Branch, failsOnConstraint, Picks, stepsToCheck } from './picks.ts';
 import type { PoolPart } from './pools.ts';
 import { AllocationError, type Alternative, type Request } from './requests.ts';
 
@@ -135,7 +135,19 @@ export class Search {
       if (this.#picks.countOf(alternative.claim) + count <= MAX_ALLOCATION_RESULTS)
         yield this.#pick({ index, alternative, attempt: this.#attempts++, from: 0, needed: count });
     }
-    this.#isHopeless ||= !isPossible;
+    if (!isPossible && !(yield* this.#canFailBefore(index))) this.#isHopeless = true;
+  }
+
+  /** Whether other choices for the earlier requests could meet an error. */
+  *#canFailBefore(index: number): Sliced<boolean> {
+    yield this.#count(index);
+    for (const alternative of this.#requests.slice(0, index).flat()) {
+      const candidates = this.#candidatesOf(alternative);
+      yield this.#count(STEPS_PER_SKIP);
+      yield* candidates.reach(Infinity);
+      if (candidates.lastError >= 0 || failsOnConstraint(alternative)) return true;
+    }
+    return false;
   }
 
   /** Tries each way to take the devices that the branch needs. */

@@ -127,6 +127,12 @@ describe('a claim whose first choices are wrong', () => {
 });
 
 describe('a claim without a solution is refused', () => {
+  test('with the error that another choice meets, although a later request can never be served', () => {
+    const devices = gpus(2, (i) => ({ attributes: { index: { int: i }, ...(i === 1 && { fast: { bool: true } }) } }));
+    const requests = [request({}, 'a'), request(where('fast'), 'b'), request(where('index < 0'), 'c')];
+    expect(solve(devices, requests)).toContain('no such key: fast');
+  });
+
   test('for more requests than devices', () => {
     const requests = range(0, 20).map((i) => request({}, `r${i}`));
     expect(solve(numaNodes([19]), requests, [distinct('index')])).toBe('none');
@@ -173,7 +179,8 @@ test('a search does without pruning if that would fill the memory', () => {
 
 test('pruning changes neither the devices nor the error of a search', () => {
   const kinds = new Set<string>();
-  for (const seed of range(1, 1_500)) {
+  // In the last two, a selector fails on a device whose counters are used up.
+  for (const seed of [...range(1, 1_500), 13_933, 59_963]) {
     const { scenario, allocated } = smallProblem(seed);
     const run = (stepsBeforePruning: number) =>
       search(scenario, { allocated, stepsBeforePruning, limit: 500_000 }).outcome;
