@@ -7,6 +7,7 @@ import { log } from './runner.ts';
 const MAX_LENGTH = 100_000;
 /** A line of the report. None of these characters ends a code span or a link, and any other line stays in the fence. */
 const INGRESS_LINE = /(?<=^|\n)Ingress ([a-z0-9./*() -]{1,600}): (https:\/\/[a-z0-9.:-]{1,300}\/)\n/g;
+const SIMULATED_LINE = /(?<=^|\n)Simulated: .*\n/;
 const MAX_URLS = 200;
 const REST = "The step's log has the rest.\n";
 
@@ -15,7 +16,8 @@ function verdictOf(name: string, status: number | null, report: string): string 
     .split('\n')
     .some((line) => line.startsWith('Not ready: ') && !line.endsWith(', still starting)'));
   const verdict = status === 0 ? 'has passed the check' : hasFailed ? 'has failed the check' : 'is still starting';
-  return `**Cluster ${name} ${verdict}.**\n`;
+  const note = SIMULATED_LINE.test(report) ? ' No container runs on its simulated nodes, and their URLs give 503.' : '';
+  return `**Cluster ${name} ${verdict}.**${note}\n`;
 }
 
 function urlsOf(name: string, report: string): string {
@@ -26,7 +28,7 @@ function urlsOf(name: string, report: string): string {
 }
 
 function problemsOf(name: string, report: string): string {
-  const all = report.replace(INGRESS_LINE, '');
+  const all = report.replace(INGRESS_LINE, '').replace(SIMULATED_LINE, '');
   if (all === '') return '';
   const text = all.length > MAX_LENGTH ? `${all.slice(0, MAX_LENGTH)}\n${REST}` : all;
   // No run of backticks in the text can close this fence.

@@ -50,7 +50,21 @@ test('a healthy preview opens on its URL', async () => {
   const { page } = await visit(await server.link('--page=/clusters/pr-41'));
   await sees(page, 'No workload is failing');
   await link(region(page, 'URLs'), await server.run('cluster', 'check', 'pr-41', '--urls')).waitFor();
+  await sees(region(page, 'Simulation'), 'No container runs');
   await audit(page, 'overview-healthy');
+});
+
+test('a URL that leads to no pod is red, and a workload that waits is not', async () => {
+  const admin = await preview('pr-44');
+  await deploy(admin, 'default', 'queued', { schedulingGates: [{ name: 'example.com/queue' }] });
+  const { page } = await visit(await server.link('--page=/clusters/pr-44'));
+  await sees(region(page, 'Waiting'), '1 workload is waiting');
+  await sees(page, 'No workload is failing');
+  await admin.json('PATCH', '/api/v1/namespaces/default/services/web', { spec: { selector: { app: 'wbe' } } });
+  await sees(page, '1 Ingress is not ready');
+  await sees(region(page, 'Readiness'), 'the selector app=wbe of the Service "web" matches no pod');
+  await sees(page, '1 Ingress is failing');
+  await audit(page, 'overview-no-pod');
 });
 
 test('a broken preview shows in the list, says what the command says, and leads to the pod', async () => {

@@ -42,7 +42,7 @@ test('two local clusters in a job are separate, and leave nothing', async () => 
   const run = 'kubectl --kubeconfig "$FIRST" get nodes -o name | wc -l; kubectl get nodes -o name | wc -l';
   expect(await job.run({ run, env: { FIRST } })).toBe('1\n2\n');
   expect(await job.finish()).toEqual([]);
-  expect(job.summary).toBe('');
+  expect(job.summary).toMatch(/^(?:\*\*Cluster default has passed the check\.\*\* No container runs .*\n){2}$/);
   for (const folder of [job.temp, job.home, workspace]) await expectNoTrace(folder);
 });
 
@@ -53,7 +53,7 @@ test.each(['local', 'hosted'])('the summary has the report of a %s cluster, as t
   await job.run({ run: 'kubectl create deployment web --image="$IMAGE"', env: { IMAGE: 'web:``` ::error::<img>' } });
   expect(await job.finish()).toEqual([]);
   expect(job.summary).toMatch(
-    /^### .*\n\n````text\nNot ready: Deployment default\/web .*\n {2}InvalidImageName: .*<img>.*\n````\n$/,
+    /^\*\*Cluster \S+ has failed the check.*\n\n### .*\n\n````text\nNot ready: Deployment default\/web .*\n {2}InvalidImageName: .*<img>.*\n````\n$/,
   );
 });
 
@@ -70,7 +70,9 @@ test("the outputs have a clone's URLs, and the summary also those of later steps
   const run = `kubectl ${create('api')} >/dev/null; gunwale cluster check "$CLUSTER" --urls | head -1`;
   const later = (await job.run({ run, env: { CLUSTER: name! } })).trim();
   expect(await job.finish()).toEqual([]);
-  expect(job.summary).toBe(`### Ingresses of cluster ${name}
+  // Their Service selects no pod.
+  expect(job.summary).toMatch(/has failed the check.*Not ready: Ingress default\/web .*NoPodSelected/s);
+  expect(job.summary).toContain(`### Ingresses of cluster ${name}
 
 - \`default/api (*.example.com)\`: <${later}>
 - \`default/web (*.example.com)\`: <${url}>
