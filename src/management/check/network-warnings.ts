@@ -59,6 +59,8 @@ export function serviceWarnings(
   for (const service of services) {
     const { namespace, name, selector, ports, isExternalName } = service;
     if (selector === undefined || isExternalName || settled.has(`${namespace}/${name}`)) continue;
+    // Each container node answers at its address without a pod.
+    if (namespace === 'kube-system' && name === 'kube-dns') continue;
     const selected = candidates.matching(namespace, selector);
     const problems =
       selected.length === 0
