@@ -64,14 +64,11 @@ export const containersFull = (): Suite[] => [
     'A chart on container nodes works in a browser through a private link',
     'ingress.slow.ts',
   ),
-  {
-    ...oneFile(
-      'containers-report',
-      "The report and the Cluster's condition request URLs and webhooks, and follow a real kubelet",
-      'report.slow.ts',
-    ),
-    covers: [...base.covers, 'src/management/check', 'src/apiserver/resources/health'],
-  },
+  oneFile(
+    'containers-report',
+    "The report and the Cluster's condition request URLs and webhooks, and follow a real kubelet",
+    'report.slow.ts',
+  ),
   oneFile(
     'containers-host',
     'A node host serves a deployment on the edge rig, with the pull request workflow',

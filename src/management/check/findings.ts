@@ -1,4 +1,5 @@
 /** The terms in which the report, the console and the Cluster's condition state a verdict. */
+import { NEVER } from '../../apiserver/resources/health/pods.ts';
 
 export interface Subject {
   kind: string;
@@ -66,7 +67,7 @@ export class Clock {
 
   isBefore(time: number | undefined): boolean {
     if (time === undefined || time <= this.now) return false;
-    this.next = Math.min(this.next, time);
+    if (time < NEVER) this.next = Math.min(this.next, time);
     return true;
   }
 

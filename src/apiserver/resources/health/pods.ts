@@ -16,6 +16,8 @@ import { needsDevices, resourcesLacked } from './turns.ts';
 export const READY_MS = 45_000;
 /** For pulls, volumes and init containers. It is the default deadline of a Deployment. */
 export const SLOW_MS = 600_000;
+/** The numbers of a probe can multiply to a time that no date or timer takes. */
+export const NEVER: number = Date.UTC(2200, 0);
 const SCHEDULER_MS = 10_000;
 const CLAIM_MS = 30_000;
 /** A container that has been restarted so often without becoming ready is in a crash loop. */
@@ -114,7 +116,8 @@ function probeTimes(container: Container): [earliest: number, latest: number] {
     earliest = Math.max(earliest, delay + period * Math.max(0, successes - 1));
     latest = Math.max(latest, delay) + period * (int(failureThreshold) + successes);
   }
-  return [startOf(container) + 1000 * earliest, startOf(container) + Math.max(READY_MS, 1000 * latest)];
+  const after = (ms: number): number => Math.min(NEVER, startOf(container) + ms);
+  return [after(1000 * earliest), after(Math.max(READY_MS, 1000 * latest))];
 }
 
 function probing(pod: KubeObject, unready: Container[], isJob: boolean): PodState {

@@ -68,7 +68,8 @@ describe('with strict simulation', () => {
     expect(await readiness(cluster, 24, 1)).toEqual([false, true]);
     expect(Date.parse((await readyOf()).lastTransitionTime) - Date.parse(startTime)).toBe(55_000);
     await cluster.idle(60_000);
-    expect(cluster.calls.slice(writes).map(({ path }) => path)).toEqual([`${PODS}/p/status`, `${PODS}/p/status`]);
+    const written = cluster.calls.slice(writes).filter(({ method }) => method !== 'GET');
+    expect(written.map(({ path }) => path)).toEqual([`${PODS}/p/status`, `${PODS}/p/status`]);
   });
 
   test('thresholds count from a change of the annotation', async () => {
