@@ -22,7 +22,7 @@ import { Budget } from './budgets.ts';
 import { choosesCanary, viaCanary } from './canary-choice.ts';
 import { ANONYMOUS_HEADER, dropForeignCookies } from './headers.ts';
 import { openLink, requireLink, type Visit } from './links.ts';
-import { overloaded, Page, unknownHost } from './page.ts';
+import { ambiguousName, overloaded, Page, unknownHost } from './page.ts';
 import { newPatternMeter } from './patterns.ts';
 import { type Route, serviceNamesOf } from './plan.ts';
 import { podRequestOf } from './pod-request.ts';
@@ -177,7 +177,10 @@ export class IngressProxy {
     if (domain === undefined) return [];
     const visit = async ({ label, toCanary }: Example, request: ClientRequest): Promise<Response> => {
       const bundle = await policyFor(this.#uid, keyspace(this.#uid));
-      const admitted = this.#admitted(request, new URL(request.url), bundle, await this.#routes.find(label));
+      const found = await this.#routes.find(label);
+      // A rule can claim the name of an Ingress in a namespace with the same hash.
+      if (found !== undefined && found.routes.namespace !== ingress.metadata.namespace) throw ambiguousName();
+      const admitted = this.#admitted(request, new URL(request.url), bundle, found);
       return this.#respond({ ...admitted, toCanary }, request.url.length);
     };
     try {

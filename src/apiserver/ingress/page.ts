@@ -17,6 +17,9 @@ export class SimulatedPage extends Page {}
 
 export const unknownHost = (): Page => new Page(404, UNKNOWN_HOST_PAGE);
 
+export const ambiguousName = (): Page =>
+  new Page(409, 'This name could belong to either of two namespaces, so it is not served. Give the rule another host.');
+
 export const overloaded = (): Page =>
   new Page(429, 'This application is getting too many requests. Try again shortly.');
 

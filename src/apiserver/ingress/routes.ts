@@ -16,7 +16,7 @@ import { originalUidOf } from '../config/original-uid.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
 import { Budget } from './budgets.ts';
 import { mergeCanaries } from './canaries.ts';
-import { Page } from './page.ts';
+import { ambiguousName, Page } from './page.ts';
 import { newPatternMeter } from './patterns.ts';
 import { planIngress, serviceNamesOf } from './plan.ts';
 import { type PodSummary, summarizePod } from './pods.ts';
@@ -124,11 +124,7 @@ export class Routes {
     const namespaces = all.get(hash) ?? [];
     const [first, ...others] = await this.#findIn(namespaces, label, freshness);
     // Only the hash ties a claim to its namespace, and anyone can find a name with another's hash.
-    if (others.length > 0 || (first?.site.isClaimed && namespaces.length > 1))
-      throw new Page(
-        409,
-        'This name could belong to either of two namespaces, so it is not served. Give the rule another host.',
-      );
+    if (others.length > 0 || (first?.site.isClaimed && namespaces.length > 1)) throw ambiguousName();
     return first;
   }
 

@@ -19,6 +19,13 @@ export const guards: Guard[] = [
     test: `${INGRESS} > a probe never goes to another Ingress's backend`,
   },
   {
+    guard: 'a probe stays in its namespace',
+    file: 'src/apiserver/ingress/index.ts',
+    find: 'found.routes.namespace !== ingress.metadata.namespace',
+    replace: 'false',
+    test: 'test/unit/apiserver/ingress/private.guards.test.ts > a namespace with the same hash cannot probe the Ingress whose name it claims',
+  },
+  {
     guard: 'the probes of an Ingress have a limit',
     file: 'src/apiserver/ingress/probes.ts',
     find: '.size === MAX_PROBES',

@@ -3,6 +3,7 @@ import { labelOf, namespaceHashOf } from '../../../../src/apiserver/config/ingre
 import { signLink } from '../../../../src/apiserver/ingress/links.ts';
 import { credentialKey } from '../../../../src/apiserver/policy/issued-credentials.ts';
 import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, labelBelow } from '../../../../src/machinery/meta/ingress.ts';
+import { INGRESS_PROBES_PATH } from '../../../../src/machinery/meta/probes.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';
 
 useHeldClock();
@@ -170,6 +171,15 @@ test('a namespace with the same hash cannot take a name, whether or not that is 
     '200 served',
     expect.stringMatching(/^404 No rule/),
   ]);
+});
+
+test('a namespace with the same hash cannot probe the Ingress whose name it claims', async () => {
+  const edge = await MemoryEdge.start('private');
+  const [shop, stranger] = await collide(edge);
+  const { url } = await edge.ingress('web', { namespace: shop });
+  await edge.ingress('web', { namespace: stranger, rules: [rule(new URL(url).host, '/reset')] });
+  const { body } = await edge.call('GET', `${INGRESS_PROBES_PATH}?namespace=${stranger}&name=web`);
+  expect([body.probes, edge.deliveries]).toMatchObject([[{ status: 409 }], []]);
 });
 
 test("a rule keeps its own generated name, but not another Ingress's", async () => {
