@@ -8,6 +8,7 @@ import { backendKey } from './services.ts';
 
 /** To compare a canary's path with one primary, and to keep a problem of theirs. */
 const PAIR_BYTES = 500;
+const HOST_STEPS = 10;
 
 /** What a canary takes from its primary, whatever its own annotations say. */
 const INHERITED: readonly [keyof Options, annotation: string][] = [
@@ -22,8 +23,8 @@ const INHERITED: readonly [keyof Options, annotation: string][] = [
 
 /** What the names of an Ingress serve. */
 export interface Served extends Pick<Plan, 'routes' | 'defaultRoute'> {
-  /** For a canary: the Ingresses that have its paths. */
-  primaries?: ReadonlySet<string>;
+  /** For a canary: the routes that its primaries have for its own paths without a host. */
+  hostless?: ReadonlySet<Route>;
 }
 
 export interface Merged {
@@ -35,7 +36,10 @@ export interface Merged {
 
 interface Primaries {
   byPlace: Map<string, Route[]>;
+  /** Those that have a path. */
   hosts: ReadonlySet<string>;
+  /** By the name of an Ingress that has a default backend. */
+  defaultHosts: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
 const placeOf = ({ host, type, path }: Route): string => `${host} ${type} ${path}`;
@@ -69,20 +73,33 @@ function attach(canaries: Merged['canaries'], route: Route, primary: Route): Pro
   return problemOf(route, `gets no requests: a backend has one canary, and "${primary.backend.service}" has ${rival}`);
 }
 
-function merge(
-  plan: Plan,
-  { byPlace, hosts }: Primaries,
-  canaries: Merged['canaries'],
-): Served & { problems: Problem[] } {
+/** The routes of other Ingresses at the same place. A default backend counts only if it serves all hosts of the canary. */
+function counterpartsOf(plan: Plan, route: Route, { byPlace, defaultHosts }: Primaries): Route[] {
+  const all = byPlace.get(placeOf(route)) ?? [];
+  allocate(PAIR_BYTES * all.length);
+  if (route.path !== '') return all;
+  spend(HOST_STEPS * all.length * plan.hosts.length);
+  return all.filter(({ ingress }) => plan.hosts.every((host) => defaultHosts.get(ingress)!.has(host)));
+}
+
+/** Without a host, unrelated applications commonly have the same path, and nothing says which is meant. */
+const isAmbiguous = (routes: readonly Route[]): boolean =>
+  routes[0]?.host === '' && new Set(routes.map(({ backend }) => backendKey(backend))).size > 1;
+
+function merge(plan: Plan, others: Primaries, canaries: Merged['canaries']): Served & { problems: Problem[] } {
   const all = routesOf(plan);
-  const primariesOf = (route: Route): Route[] => byPlace.get(placeOf(route)) ?? [];
+  const counterparts = new Map(all.map((route) => [route, counterpartsOf(plan, route, others)]));
+  const ambiguous = new Set(all.filter((route) => isAmbiguous(counterparts.get(route)!)));
+  const primariesOf = (route: Route): Route[] => (ambiguous.has(route) ? [] : counterparts.get(route)!);
   const unmatched = all.filter((route) => primariesOf(route).length === 0);
   // Its primary may be in another namespace, where the edge does not look.
-  const isAlone = (route: Route): boolean => route.path === '' || !hosts.has(route.host);
+  const isAlone = (route: Route): boolean => route.path === '' || !others.hosts.has(route.host) || ambiguous.has(route);
   const dropped = new Set(unmatched.filter((route) => !isAlone(route)).map(({ backend }) => backendKey(backend)));
   const kept = unmatched.filter((route) => isAlone(route) && !isIdle(route.options.canary));
   const problems = unmatched.map((route) => {
-    const cause = 'is in no other Ingress of the namespace with the same host and pathType';
+    const cause = ambiguous.has(route)
+      ? 'leads to several Services in other Ingresses, of which no host singles one out'
+      : 'is in no other Ingress of the namespace with the same host and pathType';
     if (!isAlone(route))
       return problemOf(route, `${cause}, so the Service "${route.backend.service}" gets no requests`);
     if (isIdle(route.options.canary)) return problemOf(route, `${cause}, and gets no requests with a weight of 0`);
@@ -91,14 +108,14 @@ function merge(
   const primaries = new Set<string>();
   for (const route of all)
     for (const primary of primariesOf(route)) {
-      allocate(PAIR_BYTES);
       if (!primaries.has(primary.ingress)) problems.push(...ignoredOptions(route, primary));
       primaries.add(primary.ingress);
       if (!dropped.has(backendKey(route.backend))) problems.push(...[attach(canaries, route, primary)].flat());
     }
   const own = plan.defaultRoute;
   const defaultRoute = own && (kept.includes(own) ? own : primariesOf(own)[0]);
-  return { routes: kept.filter((route) => route !== own), defaultRoute, primaries, problems };
+  const hostless = new Set(plan.routes.filter(({ host }) => host === '').flatMap(primariesOf));
+  return { routes: kept.filter((route) => route !== own), defaultRoute, hostless, problems };
 }
 
 /** `plans`: by the name of their Ingress. Of two canaries for one backend, the first by name counts. */
@@ -108,7 +125,10 @@ export function mergeCanaries(plans: ReadonlyMap<string, Plan>): Merged {
   if (names.length === 0) return merged;
   const routes = [...plans.values()].filter(({ options }) => options.canary === undefined).flatMap(routesOf);
   const hosts = new Set(routes.filter(({ path }) => path !== '').map(({ host }) => host));
-  const primaries = { byPlace: Map.groupBy(routes, placeOf), hosts };
+  const defaultHosts = new Map(
+    [...plans].flatMap(([name, plan]) => (plan.defaultRoute ? [[name, new Set(plan.hosts)] as const] : [])),
+  );
+  const primaries = { byPlace: Map.groupBy(routes, placeOf), hosts, defaultHosts };
   for (const name of names) merged.outcomes.set(name, merge(plans.get(name)!, primaries, merged.canaries));
   return merged;
 }

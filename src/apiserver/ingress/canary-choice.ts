@@ -21,9 +21,9 @@ export function viaCanary(
 ): { ingress: string; rules: Canary; route: Route } | undefined {
   const canary = canaries.get(backendKey(route.backend));
   if (canary === undefined || isIdle(canary.options.canary)) return undefined;
-  const { ingress, backend, options } = canary;
+  const { ingress, backend, options, role } = canary;
   const protection = route.protection ?? canary.protection;
-  const own = { ...route, backend, protection, options: { ...route.options, hashBy: options.hashBy } };
+  const own = { ...route, backend, protection, role, options: { ...route.options, hashBy: options.hashBy } };
   return { ingress, rules: options.canary!, route: own };
 }
 

@@ -46,6 +46,8 @@ export interface Route {
 export interface Plan {
   role: Route['role'];
   options: Options;
+  /** Of its rules. An empty one stands for a rule without a host, and for no rules. */
+  hosts: string[];
   routes: Route[];
   defaultRoute: Route | undefined;
   protection: string | undefined;
@@ -191,5 +193,6 @@ export function planIngress(object: KubeObject, services: Services, meter?: Work
   // Without its pattern, it is unknown which paths are protected.
   const protectsHosts =
     protection !== undefined && (role === 'master' || invalid.length > 0 || protections.some(coversHost));
-  return { role, options, routes, defaultRoute, protection, protectsHosts, problems: bounded(problems) };
+  const hosts = ruleHostsOf(object);
+  return { role, options, hosts, routes, defaultRoute, protection, protectsHosts, problems: bounded(problems) };
 }

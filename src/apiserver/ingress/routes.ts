@@ -29,7 +29,7 @@ const NAMESPACES = '/registry/namespaces/';
 const PODS = '/registry/pods/';
 const CACHE_BYTES = 8 << 20;
 const ENTRY_BYTES = 2_000;
-/** For each Ingress that a canary is merged into. */
+/** For each route without a host that a canary is merged into. */
 const PRIMARY_BYTES = 40;
 /** The sites, paths, ports and endpoints of a namespace, which then fit in the cache. */
 const MAX_ITEMS = 30_000;
@@ -260,7 +260,7 @@ export class Routes {
     const plans = new Map(ingresses.map((one) => [one.metadata.name!, planIngress(one, services, meter)]));
     const { canaries, outcomes } = mergeCanaries(plans);
     const rules = { ...emptyRules(), canaries };
-    let textBytes = PRIMARY_BYTES * sum(outcomes.values().map(({ primaries }) => primaries?.size ?? 0));
+    let textBytes = PRIMARY_BYTES * sum(outcomes.values().map(({ hostless }) => hostless?.size ?? 0));
     for (const one of ingresses) {
       const plan = plans.get(one.metadata.name!)!;
       addIngress(rules, originalUidOf(this.#deps.config), one, plan, outcomes.get(one.metadata.name!));

@@ -52,13 +52,13 @@ export const emptyRules = (): Rules => ({
 
 /** `served`: for a canary, what remains of its plan. */
 export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: Plan, served: Served = plan): void {
-  const [ingress, { protection }, { defaultRoute, primaries }] = [object.metadata.name!, plan, served];
+  const [ingress, { protection }, { defaultRoute, hostless: shared }] = [object.metadata.name!, plan, served];
   spend(HOST_STEPS * ruleHostsOf(object).length);
   const labels = new Map(ruleHostsOf(object).map((host) => [host, servedLabelOf(uid, object, host)]));
   rules.labels.set(ingress, labels);
   const hostless = labelOf(uid, object, '');
   for (const [host, label] of labels) {
-    const site = { ingress, host, defaultRoute, protection, isClaimed: false, ...(primaries && { primaries }) };
+    const site = { ingress, host, defaultRoute, protection, isClaimed: false, ...(shared && { hostless: shared }) };
     const isClaimed = label !== hostless;
     if (!isClaimed || !rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed });
     // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
@@ -72,9 +72,9 @@ export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: 
   }
 }
 
-/** Rules without a host belong to their Ingress and its canaries. */
+/** Rules without a host belong to their Ingress, and to a canary that has the same path. */
 export const hostlessRoutes = ({ paths }: Rules, site: Site): Route[] =>
-  (paths.get('') ?? []).filter(({ ingress }) => ingress === site.ingress || site.primaries?.has(ingress));
+  (paths.get('') ?? []).filter((route) => route.ingress === site.ingress || site.hostless?.has(route));
 
 const literalOf = ({ path, type }: Route): string => (type === 'Exact' ? path : trimRight(path, '/'));
 

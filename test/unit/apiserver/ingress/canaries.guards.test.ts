@@ -177,6 +177,50 @@ test("a protection of the primary's Service holds for the requests that the cana
   expect([await edge.page(url), edge.deliveries]).toEqual([expect.stringMatching(/^403/), []]);
 });
 
+test('a minion without its master stays closed for the requests that the canary takes', async () => {
+  const { edge, url, canary } = await started({ 'nginx.org/mergeable-ingress-type': 'minion' });
+  await canary(ALL);
+  expect([await edge.page(url), edge.deliveries]).toEqual([expect.stringMatching(/^403 .*it is a minion/), []]);
+});
+
+test('a canary without a host stays closed where a protected Ingress has its path', async () => {
+  const { edge, url, canary } = await started({}, '');
+  const rules = [rule('', '/ ImplementationSpecific cart')];
+  await edge.ingress('closed', { annotations: { 'auth-type': 'basic' }, rules });
+  const own = await canary(ALL);
+  const closed = expect.stringMatching(/^403/);
+  expect(own.warnings).toContain('of the Ingress \\"closed\\" also holds');
+  expect([await edge.page(url), await edge.page(own.url), edge.deliveries]).toEqual([closed, closed, []]);
+});
+
+test('a canary without a host is not merged if several applications have its path', async () => {
+  const { edge, url, canary, served } = await started({}, '');
+  const other = await edge.ingress('other', { rules: [rule('', '/ Prefix cart')] });
+  const own = await canary(ALL);
+  expect([await served(url), await served(other.url), await served(own.url)]).toEqual(['web', 'cart', 'next']);
+  expect(own.warnings).toMatch(/leads to several Services in other Ingresses.* gets all requests/);
+});
+
+test("a canary's name opens no other path that its primary has without a host", async () => {
+  const { edge, canary, served } = await started();
+  await edge.ingress('wide', { rules: [rule('', '/docs', '/admin Prefix cart'), rule('b.example', '/b')] });
+  const [hostless, named] = [
+    await canary(HEADER, ['/docs Prefix next'], 'hostless', ''),
+    await canary(HEADER, ['/b Prefix next'], 'named', 'b.example'),
+  ];
+  expect([await served(`${hostless.url}/docs`), await served(`${named.url}/b`)]).toEqual(['web', 'web']);
+  for (const { url } of [hostless, named]) expect(await edge.page(`${url}/admin`)).toMatch(/^404 No rule/);
+});
+
+test("a canary's default backend is not merged with that of another host", async () => {
+  const { edge, served } = await started();
+  const withDefault = (name: string, host: string, annotations = {}) =>
+    edge.ingress(name, { annotations, rules: [{ host }], spec: { defaultBackend: backend(name) } });
+  const other = await withDefault('cart', 'b.example');
+  const own = await withDefault('next', 'c.example', { canary: 'true', ...HEADER });
+  expect([await served(other.url, { 'x-new': 'always' }), await served(own.url)]).toEqual(['cart', 'next']);
+});
+
 test('the pairs of canaries and primaries are metered', () => {
   const merge = (count: number) => {
     const plans = Array.from({ length: 2 * count }, (_, i) => {
