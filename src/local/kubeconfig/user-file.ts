@@ -101,7 +101,11 @@ export class UserFile {
 
   /** Throws if the file is read-only, which a rename would not respect. */
   assertWritable(): void {
-    if (this.exists) accessSync(this.path, constants.W_OK);
+    try {
+      if (this.exists) accessSync(this.path, constants.W_OK);
+    } catch (error) {
+      throw this.#unwritable(error);
+    }
   }
 
   /** Replaces the file in one step, behind its links, with its mode and owner. */
@@ -115,6 +119,8 @@ export class UserFile {
       if (old && (old.uid !== uid || old.gid !== gid)) chownSync(temporary, old.uid, old.gid);
       if (old) chmodSync(temporary, old.mode);
       renameSync(temporary, target);
+    } catch (error) {
+      throw this.#unwritable(error);
     } finally {
       rmSync(temporary, { force: true });
     }
@@ -123,6 +129,14 @@ export class UserFile {
   warnIfShared(): void {
     if (!isWindows && statSync(this.path).mode & 0o044)
       say(`Warning: other users may read the credentials in ${this.path}. "chmod 600" prevents that.`);
+  }
+
+  #unwritable(error: unknown): UsageError {
+    const { code, message } = error as NodeJS.ErrnoException;
+    const advice = code === 'EBUSY' ? ' If it is mounted into a container, mount its folder instead.' : '';
+    return new UsageError(
+      `The kubeconfig ${this.path} cannot be replaced, so it is left as it is: ${message}.${advice}`,
+    );
   }
 
   #items(kind: Kind): (JsonObject | null)[] {

@@ -238,6 +238,13 @@ describe('the file', () => {
     expect(readdirSync(home)).toEqual(['config.lock']);
   });
 
+  test('that cannot be replaced is left as it is, and the error says so', async () => {
+    write(YAML);
+    write('', `config.${process.pid}.new`);
+    await expect(add()).rejects.toThrow(`The kubeconfig ${at('config')} cannot be replaced, so it is left as it is`);
+    expect([read(), readdirSync(home)]).toEqual([YAML, ['config']]);
+  });
+
   test('is not written by a check', () => {
     checkContext(contextOf('shop'));
     expect(existsSync(at('config'))).toBe(false);
