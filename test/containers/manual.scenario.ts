@@ -16,6 +16,8 @@ test('an image is built, loaded and served, with a webhook and a volume that out
   const server = await place.serve(start!);
   expect(await containers()).toEqual(['gunwale-default-1', 'gunwale-default-2']);
   const url = (await place.run(install!)).trim().split('\n').at(-1)!;
+  // Its requests neither count as visits, nor reach the webhook's handler, which an empty one would crash.
+  expect(await place.run('gunwale cluster check default')).toBe(`Ingress default/web: ${url}\n`);
   const { page } = await visit(url);
   await sees(page, 'Visit number 1');
   await expect(place.run('kubectl create configmap empty')).rejects.toThrow('denied the request: it has no data');

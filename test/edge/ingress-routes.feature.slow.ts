@@ -194,7 +194,7 @@ test('a probe of a webhook verifies its certificate, as a call does', async () =
   await shop.json('/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations', { body });
   const path = `${WEBHOOK_PROBES_PATH}?kind=ValidatingWebhookConfiguration&name=hooks`;
   const probe = async (name: string) => (await shop.json<Probes>(`${path}&webhook=${name}.example.com`)).probes;
-  expect(await probe('own')).toEqual([{ service: 'hooks', url: 'https://hooks.default.svc:80/', status: 400 }]);
+  expect(await probe('own')).toEqual([{ service: 'hooks', url: 'https://hooks.default.svc:80/', status: 417 }]);
   expect(await probe('other')).toMatchObject([{ status: 502, message: expect.stringContaining('x509') }]);
 });
 

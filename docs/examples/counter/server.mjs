@@ -7,7 +7,7 @@ import { json } from 'node:stream/consumers';
 const FILE = '/data/visits';
 
 createServer((request, response) => {
-  if (request.url !== '/') return response.writeHead(204).end();
+  if (request.url !== '/' || request.headers['user-agent'] === 'gunwale-probe') return response.writeHead(204).end();
   const visits = (existsSync(FILE) ? Number(readFileSync(FILE, 'utf8')) : 0) + 1;
   writeFileSync(FILE, String(visits));
   response.setHeader('content-type', 'text/html').end(`<h1>Visit number ${visits}</h1>`);

@@ -51,8 +51,8 @@ export async function callHook(
 }
 
 /**
- * Connects as {@link callHook} does, but sends a GET without a body, which servers reject before their handlers run.
- * Undefined if the hook is simulated.
+ * Connects as {@link callHook} does, but sends a GET with an expectation that no server knows. The servers of Go and
+ * Node.js reject that themselves, which spares a handler that would crash without a review. Undefined if the hook is simulated.
  */
 export async function probeHook(
   ctx: RequestContext,
@@ -64,7 +64,13 @@ export async function probeHook(
   const url = withCleanPath(baseOf(client));
   try {
     const { body: _none, ...call } = await requestTo(ctx, client, '', timeoutSeconds);
-    const plain = { ...call, url, method: 'GET', headers: { 'user-agent': userAgent } };
+    const plain = {
+      ...call,
+      url,
+      method: 'GET',
+      headers: { 'user-agent': userAgent },
+      repeated: { expect: [userAgent] },
+    };
     const request = credentials === undefined ? plain : withCredentials(plain, credentials);
     const { status, body } = await ctx.outbound({ ...request, timeoutMilliseconds: timeoutSeconds * 1000 });
     body?.cancel().catch(() => undefined);

@@ -93,9 +93,10 @@ test('check reads one namespace for a user who may read no other', async () => {
   writeFileSync(join(folder, 'ann.kubeconfig'), await ok('cluster kubeconfig team --user ann'));
   for (const create of ['rolebinding view --clusterrole=view --user=ann', 'deployment web --image=web'])
     await outputOf(launch(`kubectl --kubeconfig team.kubeconfig create ${create}`.split(' '), folder));
-  expect(await start('cluster check team -n default --kubeconfig ann.kubeconfig').ended).toMatchObject({
+  expect(await start('cluster check team -n default --timeout 1s --kubeconfig ann.kubeconfig').ended).toMatchObject({
     code: 1,
-    stdout: 'Not ready: Deployment default/web (0 of 1 ready)\n',
+    stdout:
+      'Not ready: Deployment default/web (0 of 1 ready, still starting)\n  no controller has handled it (see --workload-controllers)\n',
   });
   expect((await start('cluster check team -n absent').ended).stderr).toContain('"absent" not found');
 });

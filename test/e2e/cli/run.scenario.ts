@@ -35,8 +35,8 @@ test.each([
 });
 
 test.each([
-  ['app:1', /^$/],
-  ['app:', /^Not ready: Deployment default\/web \(0 of 3 ready\)\n {2}InvalidImageName: .*\n$/],
+  ['app:1', /^Simulated: .*\n$/],
+  ['app:', /^Not ready: Deployment default\/web \(0 of 3 ready\)\n {2}InvalidImageName: .*\nSimulated: .*\n$/],
 ])('a command that deploys %s and ends at once gets its report, and keeps its exit code', async (image, report) => {
   const { ended } = run(
     '--simulated-nodes=1',

@@ -213,6 +213,8 @@ export class Search {
       const candidates = this.#candidatesOf(alternative);
       yield 20;
       while (yield* candidates.reach(candidates.found.length + 1)) if (this.#objects > MAX_OBJECTS_TO_PRUNE) return;
+      // The bounds assume that taking a device never makes room for another.
+      if (candidates.found.some(({ counters }) => counters?.amounts.some(([, amount]) => amount < 0n))) return;
     }
     this.#bounds = new Bounds(this.#requests, this.#candidates, this.#picks);
     this.#deadEnds = yield* this.#counted(DeadEnds.of(this.#requests, this.#candidates, this.#picks));

@@ -118,6 +118,7 @@ test('a probe connects as a call does, sends an empty GET, and gives only the st
     url: URL_OF_HOOK,
     method: 'GET',
     headers: { 'user-agent': 'gunwale-probe' },
+    repeated: { expect: ['gunwale-probe'] },
     authority: 'ca',
     via: 'service',
     dial: { host: 'hooks.test', port: 443 },

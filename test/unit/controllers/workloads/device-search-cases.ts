@@ -7,7 +7,7 @@ const DRIVER = 'small.example.com';
 /** The last one fails for a device without the attribute. */
 const TESTS = ['a == 0', 'a != 0', 'b == 1', 'b < 2', 'c == 0'];
 
-export function smallProblem(seed: number) {
+export function smallProblem(seed: number, fewestCores = 1) {
   const { below, between, chance, oneOf, some } = new Dice(seed);
   const rate = (): number => oneOf([0, 0, 0.3, 1]);
   const [sharing, counting, admin, errors, all] = [rate(), rate(), rate() / 2, rate() / 4, rate() / 5];
@@ -15,7 +15,7 @@ export function smallProblem(seed: number) {
   const sets = ['x', 'y'];
   const consumption = (counterSet: string): Tree => ({
     counterSet,
-    counters: { cores: amount(1, 2), ...(chance(0.3) && { banks: amount(1, 1) }) },
+    counters: { cores: amount(fewestCores, 2), ...(chance(0.3) && { banks: amount(1, 1) }) },
   });
   const devices = some(4, 9, (i) => ({
     name: `d${i}`,

@@ -191,6 +191,14 @@ test('pruning changes neither the devices nor the error of a search', () => {
   expect([...kinds]).toEqual(expect.arrayContaining(['placed', 'none', 'error']));
 });
 
+test('a device that consumes a negative amount makes room for others', () => {
+  for (const seed of [1902, 2709, 3891]) {
+    const { scenario, allocated } = smallProblem(seed, -3);
+    const run = (stepsBeforePruning: number) => search(scenario, { allocated, stepsBeforePruning }).outcome;
+    expect(run(0), `seed ${seed}`).toEqual(run(Infinity));
+  }
+});
+
 test('the first hard claims of the suite `devices` are all decided', () => {
   const outcomes = range(1, 90).map((seed) => search(hardScenarioOf(seed)).outcome);
   expect(outcomes).not.toContain('exceeded');

@@ -8,7 +8,7 @@ import { Host, type HostedLoops } from '../../controllers/hosted.ts';
 
 export const CORE = '/api/v1/namespaces/default';
 export const APPS = '/apis/apps/v1/namespaces/default';
-export const JOBS = '/apis/batch/v1/namespaces/default/jobs';
+const JOBS = '/apis/batch/v1/namespaces/default/jobs';
 
 export const container = (rest: JsonObject = {}) => ({
   containers: [{ name: 'c', image: 'i', ports: [{ name: 'http', containerPort: 8080 }], ...rest }],
