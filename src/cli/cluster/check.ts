@@ -46,7 +46,7 @@ function reader(client: Client, forbidden: Forbidden): Get {
 }
 
 function sayWaiting({ notReady, waiting = [] }: Report): void {
-  say(`${countOf([...notReady, ...waiting], 'not ready yet') || 'An address is missing'}. Waiting …`);
+  say(`${countOf([...notReady, ...waiting], 'not ready yet') || 'The warnings may be about to change'}. Waiting …`);
 }
 
 async function check(name: string, flags: Flags): Promise<void> {

@@ -11,8 +11,10 @@ import { type Finding, labelOf, subjectOf } from './findings.ts';
 import {
   type Candidate,
   type Candidates,
+  difference,
   type FindCandidates,
   type Labels,
+  MAX_COMPARED,
   selectorText,
   workloadLabel,
 } from './selectors.ts';
@@ -23,7 +25,7 @@ export interface Port {
   name: string;
   number: number;
   target: string | number;
-  isTcp: boolean;
+  protocol: string;
 }
 
 export interface Service {
@@ -71,7 +73,7 @@ export function summarizeService(service: KubeObject): Service {
       name: text(name),
       number: int(port),
       target: text(targetPort) || int(targetPort ?? port),
-      isTcp: protocol === 'TCP',
+      protocol: text(protocol),
     })),
   };
 }
@@ -107,11 +109,17 @@ export function selectorProblem({ namespace, name, selector = {} }: Service, can
 }
 
 /** A name must be declared. A number need not be, so that is only a likely mistake. */
-export function targetProblem({ name }: Service, { number, target }: Port, selected: Candidate[]): Problem | undefined {
+export function targetProblem(
+  { name }: Service,
+  { number, target, protocol }: Port,
+  selected: Candidate[],
+): Problem | undefined {
   const [declared, isNamed] = [selected.flatMap(({ ports }) => ports), typeof target === 'string'];
-  if (declared.some((one) => one.name === target || one.number === target) || (!isNamed && declared.length === 0))
+  const same = declared.filter((one) => one.name === target || one.number === target);
+  if (isNamed ? same.some((one) => one.protocol === protocol) : same.length > 0 || declared.length === 0)
     return undefined;
-  const own = declared.length > 0 ? `declare only ${portNames(declared)}` : 'declare no port';
+  const others = declared.length > 0 ? `declare only ${portNames(declared)}` : 'declare no port';
+  const own = same.length > 0 ? `declare it for ${same[0]!.protocol}, not ${protocol}` : others;
   return {
     reason: isNamed ? 'TargetPortNotFound' : 'TargetPortNotDeclared',
     message: `port ${number} of the Service "${name}" leads to the targetPort ${JSON.stringify(target)}, but the pods of ${workloadLabel(selected[0]!)} ${own}. Correct targetPort, or the container's ports`,
@@ -142,7 +150,7 @@ export class Services {
     const service = this.#services.get(`${namespace}/${name}`);
     if (service === undefined) return this.#absent(namespace, name);
     if (service.isExternalName) return 'external';
-    const usable = service.ports.filter(({ isTcp }) => isTcp);
+    const usable = service.ports.filter(({ protocol }) => protocol === 'TCP');
     const port = usable.find((one) => one.name === wanted || one.number === wanted);
     if (port === undefined) {
       const remedy = usable.length > 0 ? `Use ${portNames(usable)}, or add the port` : 'Add the port';
@@ -154,7 +162,12 @@ export class Services {
 
   #absent(namespace: string, name: string): Missing {
     const others = this.#byNamespace.get(namespace) ?? [];
-    const names = others.slice(0, MAX_NAMES).map((one) => one.name);
+    const names = others
+      .slice(0, MAX_COMPARED)
+      .map((one) => ({ known: one.name, distance: difference(one.name, name) }))
+      .sort((a, b) => a.distance - b.distance)
+      .slice(0, MAX_NAMES)
+      .map(({ known }) => known);
     const known = names.join(', ') + (others.length > MAX_NAMES ? ' and more' : '');
     const remedy = `Create it, or correct the name${known && `: the namespace ${namespace} has ${known}`}`;
     return { reason: 'ServiceNotFound', message: `the Service "${name}" does not exist. ${remedy}` };

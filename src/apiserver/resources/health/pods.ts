@@ -122,7 +122,7 @@ function probeTimes(container: Container): [earliest: number, latest: number] {
 
 function probing(pod: KubeObject, unready: Container[], isJob: boolean): PodState {
   const unknownPort = unready.map(unknownProbePort).find(Boolean);
-  if (unknownPort !== undefined) return { state: 'failed', hint: unknownPort };
+  if (unknownPort !== undefined) return { state: 'failed', causes: [`Unhealthy: ${unknownPort}`] };
   const hint = podState(pod) ?? 'a sidecar is not ready';
   // Nothing waits for a Job's pod to be ready.
   if (isJob && phaseOf(pod) === 'Running') return { state: 'waiting', hint };

@@ -26,6 +26,13 @@ export const guards: Guard[] = [
     test: `${REQUESTS} > a command that polls requests a URL only until it has passed`,
   },
   {
+    guard: 'the health controller passes over the pods of a namespace a bounded number of times',
+    file: 'src/management/check/selectors.ts',
+    find: 'selectors.size > MAX_SELECTORS',
+    replace: 'false',
+    test: `${REQUESTS} > many selectors without endpoints cost a bounded number of passes over the pods`,
+  },
+  {
     guard: 'the health controller polls ever more slowly',
     file: 'src/controllers/workloads/health.ts',
     find: 'Math.min(POLL_MS.max, doubled)',

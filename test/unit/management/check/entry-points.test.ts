@@ -1,6 +1,6 @@
 import { afterAll, expect, test, vi } from 'vitest';
 import { readReport } from '../../../../src/management/check/report.ts';
-import { APPS, CORE, Preview } from './support.ts';
+import { APPS, CORE, container, Preview } from './support.ts';
 
 afterAll(() => vi.useRealTimers());
 
@@ -111,4 +111,49 @@ test('without simulated nodes, a load balancer has no address and nothing is cal
   await preview.service('web', { selector: null, type: 'LoadBalancer' });
   expect(await preview.report()).toMatch(/^Warning: Service default\/web\n {2}NoAddress: nothing has given/);
   expect(await readReport((path) => preview.loops.find(path))).not.toHaveProperty('simulated');
+});
+
+test('a port name that no Service can reach fails, as does one that a probe lacks', async () => {
+  const preview = await Preview.start();
+  const ports = [{ name: 'http', containerPort: 8080 }];
+  const init = { name: 'init', image: 'i', ports };
+  const pods = {
+    init: { ...container({ ports: [] }), initContainers: [init] },
+    probed: container({ readinessProbe: { httpGet: { port: 'htpp' } } }),
+    sidecar: { ...container({ ports: [] }), initContainers: [{ ...init, restartPolicy: 'Always' }] },
+    udp: container({ ports: [{ ...ports[0], protocol: 'UDP' }] }),
+  };
+  for (const [name, pod] of Object.entries(pods))
+    await Promise.all([preview.deploy(name, pod), preview.service(name), preview.ingress(name)]);
+  expect(await preview.report()).toMatchInlineSnapshot(`
+    "Not ready: Deployment default/probed (0 of 1 ready)
+      Unhealthy: a probe of container c names the port "htpp", which the container does not declare
+    Not ready: Ingress default/init (does not answer)
+      TargetPortNotFound: port 80 of the Service "init" leads to the targetPort "http", but the pods of Deployment init declare no port. Correct targetPort, or the container's ports
+    Not ready: Ingress default/probed (does not answer)
+      NoReadyPod: the Service "probed" has no ready pod, because Deployment probed is failing
+    Not ready: Ingress default/udp (does not answer)
+      TargetPortNotFound: port 80 of the Service "udp" leads to the targetPort "http", but the pods of Deployment udp declare it for UDP, not TCP. Correct targetPort, or the container's ports
+    "
+  `);
+});
+
+test('a remedy names the likely workload or Service, and none that merely has the same key', async () => {
+  const preview = await Preview.start();
+  for (const name of ['api', 'shop']) await preview.deploy(name);
+  const selectors = { a: { app: 'sohp' }, b: { name: 'shop' }, c: { app: 'database' } };
+  for (const [name, selector] of Object.entries(selectors)) await preview.service(name, { selector });
+  for (const name of ['d', 'e', 'storefront']) await preview.service(name, { selector: { app: 'shop' } });
+  await preview.ingress('store-front');
+  expect(await preview.report()).toMatchInlineSnapshot(`
+    "Not ready: Ingress default/store-front (does not answer)
+      ServiceNotFound: the Service "store-front" does not exist. Create it, or correct the name: the namespace default has storefront, a, b, c, d and more
+    Warning: Service default/a
+      NoPodSelected: the selector app=sohp of the Service "a" matches no pod. The pods of Deployment shop have app=shop: correct the selector or those labels
+    Warning: Service default/b
+      NoPodSelected: the selector name=shop of the Service "b" matches no pod. The pods of Deployment shop have no label name: correct the selector or those labels
+    Warning: Service default/c
+      NoPodSelected: the selector app=database of the Service "c" matches no pod. Correct the selector, or deploy the workload
+    "
+  `);
 });

@@ -4,7 +4,7 @@ import { settledReport } from '../../../../src/local/check.ts';
 import { judgeEntryPoints } from '../../../../src/management/check/entry-points.ts';
 import { Clock } from '../../../../src/management/check/findings.ts';
 import { readReport } from '../../../../src/management/check/report.ts';
-import { Candidates } from '../../../../src/management/check/selectors.ts';
+import { Candidates, candidatesOnDemand } from '../../../../src/management/check/selectors.ts';
 import { Services } from '../../../../src/management/check/services.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';
 
@@ -81,7 +81,7 @@ test('a command that polls requests a URL only until it has passed', async () =>
 });
 
 test('one report sends a bounded number of requests, and names what it leaves out', async () => {
-  const port = { name: '', number: 80, target: 80, isTcp: true };
+  const port = { name: '', number: 80, target: 80, protocol: 'TCP' };
   const service = { namespace: 'a', name: 'web', isExternalName: false, selector: undefined, ports: [port] };
   const slice = { service: 'a/web', ports: [''], isSimulated: false, version: '1' };
   const services = new Services([service], [slice], async () => new Candidates(), []);
@@ -102,4 +102,18 @@ test('one report sends a bounded number of requests, and names what it leaves ou
   };
   const { warnings } = await judgeEntryPoints(get, entries, services, new Clock(0));
   expect([sent, most, warnings.map(({ name }) => name)]).toEqual([200, 8, ['200', '201', '202']]);
+});
+
+test('many selectors without endpoints cost a bounded number of passes over the pods', async () => {
+  const lists: string[] = [];
+  const find = candidatesOnDemand(async (path) => {
+    if (!path.includes('/pods?')) return undefined;
+    lists.push(path);
+    const items = path.includes('labelSelector')
+      ? []
+      : [{ metadata: { namespace: 'a', name: 'p', labels: { app: '99' } } }];
+    return { items };
+  });
+  for (let i = 0; i < 99; i++) await find('a', { app: `${i}` });
+  expect([(await find('a', { app: '99' })).matching('a', { app: '99' }).length, lists.length]).toEqual([1, 9]);
 });
