@@ -15,6 +15,7 @@ import {
 } from '../../management/check/entry-points.ts';
 import { noEvents, readEvents } from '../../management/check/events.ts';
 import { Clock, countOf, type Finding, subjectOf } from '../../management/check/findings.ts';
+import { unhandledOnDemand } from '../../management/check/operators.ts';
 import type { Get } from '../../management/check/read.ts';
 import { candidatesOnDemand } from '../../management/check/selectors.ts';
 import { Services, summarizeService, summarizeSlice } from '../../management/check/services.ts';
@@ -85,7 +86,7 @@ async function ofEntryPoints(
   ];
   const all = entries.length > 0 ? await summaries(cluster, core('services'), summarizeService) : [];
   const ready = entries.length > 0 ? await summaries(cluster, slices, summarizeSlice) : [];
-  const services = new Services(all, ready, candidatesOnDemand(get), workloads);
+  const services = new Services(all, ready, candidatesOnDemand(get), unhandledOnDemand(get), workloads);
   const before: Passed = new Map(isAsked ? [] : await cluster.notes.get<[string, string][]>(NOTES.passed));
   const { findings, passed } = await judgeEntryPoints(get, entries, services, clock, before);
   await cluster.notes.set(NOTES.passed, passed.size > 0 ? [...passed].sort() : undefined);

@@ -115,7 +115,10 @@ class Follower {
       if (found === 'external') {
         if (isAtEdge) missing.push({ state: 'failed', causes: [external(backend)] });
       } else if ('reason' in found) {
-        missing.push({ state: found.isPending ? 'starting' : 'failed', causes: [lineOf(found)] });
+        // The Service gets a warning instead.
+        if (found.isExcused) continue;
+        const isPending = found.isPending || this.#clock.isBefore(found.pendingUntil);
+        missing.push({ state: isPending ? 'starting' : 'failed', causes: [lineOf(found)] });
         this.verdict.settled.add(idOf(backend));
       } else if (!found.slices.every(({ isSimulated }) => isSimulated)) real.push(found);
     }

@@ -7,8 +7,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { ENFORCEMENT_LABEL, isContainerNode, whyUnenforced } from '../../machinery/meta/container-nodes.ts';
 import type { Events } from './events.ts';
 import { type Get, listAll } from './read.ts';
-import type { Candidates } from './selectors.ts';
-import { type Service, selectorProblem, targetProblem } from './services.ts';
+import { type Service, type Services, targetProblem } from './services.ts';
 import type { Warnings } from './warnings.ts';
 
 /** For a Service that may only be new. */
@@ -50,21 +49,21 @@ export function balancerWarnings(balancers: readonly Unaddressed[], { causes }: 
 }
 
 /** `settled` has `NAMESPACE/NAME` of the Services about which the report says enough. */
-export function serviceWarnings(
+export async function serviceWarnings(
   services: readonly Service[],
-  candidates: Candidates,
+  known: Services,
   settled: ReadonlySet<string>,
-): Warnings {
+): Promise<Warnings> {
   const found: Warnings = new Map();
   for (const service of services) {
     const { namespace, name, selector, ports, isExternalName } = service;
     if (selector === undefined || isExternalName || settled.has(`${namespace}/${name}`)) continue;
     // Each container node answers at its address without a pod.
     if (namespace === 'kube-system' && name === 'kube-dns') continue;
-    const selected = candidates.matching(namespace, selector);
+    const selected = await known.selectedBy(service);
     const problems =
       selected.length === 0
-        ? [selectorProblem(service, candidates)]
+        ? [await known.whyUnselected(service)]
         : ports.flatMap((port) => targetProblem(service, port, selected) ?? []);
     if (problems.length > 0) found.set(`${namespace}/Service/${name}`, new Set(problems.map(lineOf)));
   }

@@ -28,6 +28,7 @@ import {
   type Unaddressed,
   unaddressed,
 } from './network-warnings.ts';
+import { unhandledOnDemand } from './operators.ts';
 import { type Get, listAll, optionally, pathInNamespace, readFirst, summarizeAll } from './read.ts';
 import { Candidates } from './selectors.ts';
 import { Services, summarizeService, summarizeSlice } from './services.ts';
@@ -175,12 +176,18 @@ export async function readReport(everywhere: Get, options: ReportOptions = {}): 
     policyWarnings(optional, nodes),
   ]);
   const followed = services && slices && !onlyWorkloads ? [...entries, ...ofServer] : [];
-  const known = new Services(services ?? [], slices ?? [], async () => candidates, ofWorkloads);
+  const known = new Services(
+    services ?? [],
+    slices ?? [],
+    async () => candidates,
+    unhandledOnDemand(everywhere),
+    ofWorkloads,
+  );
   const ofEntries = await judgeEntryPoints(get, followed, known, clock, passed);
   for (const [probe, version] of ofEntries.passed) passed?.set(probe, version);
   const ofServices = [
     balancerWarnings(balancers, events),
-    serviceWarnings(services ?? [], candidates, ofEntries.settled),
+    await serviceWarnings(services ?? [], known, ofEntries.settled),
   ];
   const others = [ofClaims, ofAutoscalers, ofPolicies, ...ofServices];
   return {

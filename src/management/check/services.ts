@@ -8,6 +8,7 @@ import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
 import { ownValue } from '../../util/own.ts';
 import { someNames } from '../../util/some-names.ts';
 import { type Finding, labelOf, subjectOf } from './findings.ts';
+import type { FindUnhandled } from './operators.ts';
 import {
   type Candidate,
   type Candidates,
@@ -59,8 +60,14 @@ export interface Reached {
   slices: Slice[];
 }
 
-/** `isPending`: a pod is on its way. */
-export type Missing = Problem & { isPending?: true };
+export interface Missing extends Problem {
+  /** A pod is on its way. */
+  isPending?: true;
+  /** Until then, an operator may create one. */
+  pendingUntil?: number;
+  /** Only the simulation lacks the pod, so this fails nothing. */
+  isExcused?: true;
+}
 
 export function summarizeService(service: KubeObject): Service {
   const { type, selector, ports } = mapOf(service.spec);
@@ -93,7 +100,7 @@ export function summarizeSlice(slice: KubeObject): Slice | undefined {
 const portNames = (ports: readonly { name: string; number: number }[]): string =>
   someNames([...new Set(ports.map(({ name, number }) => `${number}${name && ` (${name})`}`))], MAX_NAMES);
 
-export function selectorProblem({ namespace, name, selector = {} }: Service, candidates: Candidates): Problem {
+function selectorProblem({ namespace, name, selector = {} }: Service, candidates: Candidates): Problem {
   const near = candidates.nearest(namespace, name, selector);
   const differences = Object.entries(selector).flatMap(([key, wanted]) => {
     const value = near && ownValue(near.labels, key);
@@ -131,18 +138,45 @@ export class Services {
   readonly #byNamespace: Map<string, Service[]>;
   readonly #slices: Map<string, Slice[]>;
   readonly #candidates: FindCandidates;
+  readonly #unhandled: FindUnhandled;
   readonly #failed: ReadonlySet<string>;
 
-  constructor(services: Service[], slices: Slice[], candidates: FindCandidates, workloads: readonly Finding[]) {
+  constructor(
+    services: Service[],
+    slices: Slice[],
+    candidates: FindCandidates,
+    unhandled: FindUnhandled,
+    workloads: readonly Finding[],
+  ) {
     this.#services = new Map(services.map((one) => [`${one.namespace}/${one.name}`, one]));
     this.#byNamespace = Map.groupBy(services, ({ namespace }) => namespace);
     this.#slices = Map.groupBy(slices, ({ service }) => service);
     this.#candidates = candidates;
+    this.#unhandled = unhandled;
     this.#failed = new Set(workloads.filter(({ state }) => state === 'failed').map(labelOf));
   }
 
   async selectedBy({ namespace, selector }: Service): Promise<Candidate[]> {
     return selector === undefined ? [] : (await this.#candidates(namespace, selector)).matching(namespace, selector);
+  }
+
+  /** Of a Service whose selector matches no pod or template. */
+  async whyUnselected(service: Service): Promise<Missing> {
+    const { namespace, name, selector = {} } = service;
+    const owner = await this.#unhandled(namespace, selector);
+    if (owner === undefined) return selectorProblem(service, await this.#candidates(namespace, selector));
+    const cause = `the Service "${name}" selects no pod, because no operator has handled ${owner.kind} ${owner.name}`;
+    return owner.deadline === undefined
+      ? {
+          reason: 'NoOperator',
+          message: `${cause}. None runs on simulated nodes: test it with --nodes`,
+          isExcused: true,
+        }
+      : {
+          reason: 'NoOperator',
+          message: `${cause}. Install that operator, or read its log`,
+          pendingUntil: owner.deadline,
+        };
   }
 
   /** `external` for a Service that is only a DNS name. */
@@ -180,7 +214,7 @@ export class Services {
       return { reason: 'NoEndpoints', message };
     }
     const selected = await this.selectedBy(service);
-    if (selected.length === 0) return selectorProblem(service, await this.#candidates(namespace, selector));
+    if (selected.length === 0) return this.whyUnselected(service);
     const unnamed = typeof port.target === 'string' ? targetProblem(service, port, selected) : undefined;
     if (unnamed !== undefined) return unnamed;
     const wanted = selected.filter(({ isIdle }) => !isIdle);

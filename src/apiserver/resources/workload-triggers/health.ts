@@ -6,6 +6,7 @@ import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { became, edited, groupKindOf, isNew, type Triggered } from '../change.ts';
 import { isTerminal, nodeNameOf } from '../controlled.ts';
+import { unhandledLabels } from '../health/operated.ts';
 import { podFailsFrom, podStateOf } from '../health/pods.ts';
 import { endsByItself } from '../health/turns.ts';
 import { workloadFailsFrom, workloadHealthOf } from '../health/workloads.ts';
@@ -113,6 +114,11 @@ const changes = (change: WorkloadChange, view: (one: KubeObject) => JsonValue | 
   const [before, after] = statesOf(change, view);
   return !deepEqual(before, after);
 };
+
+/** Of a custom resource with the scale subresource, which can explain a Service without pods. */
+export const customWorkload = (change: WorkloadChange): Triggered => [
+  changes(change, unhandledLabels) && countIfExposed(change),
+];
 
 export const healthTriggers: Triggers = {
   ...Object.fromEntries(WORKLOADS.map((kind) => [kind, workload])),

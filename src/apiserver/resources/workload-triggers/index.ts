@@ -9,7 +9,7 @@ import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
 import { batchTriggers } from './batch.ts';
 import { deploymentTriggers } from './deployments.ts';
 import { deviceTaintTriggers } from './device-taints.ts';
-import { healthTriggers } from './health.ts';
+import { customWorkload, healthTriggers } from './health.ts';
 import { ingressTrigger } from './ingresses.ts';
 import { leaseTriggers } from './leases.ts';
 import { loadBalancerTriggers } from './load-balancers.ts';
@@ -51,6 +51,6 @@ export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Con
   const whole = { ...change, config };
   const items = compact(triggers.flatMap(([, trigger]) => trigger(whole)));
   items.push(...compact([...referencedObject(change), ...claimSource(whole)]), ...ingressTrigger(change, config));
-  if (change.scale !== undefined) items.push(...compact(scaleTarget(whole)));
+  if (change.scale !== undefined) items.push(...compact([...scaleTarget(whole), ...customWorkload(whole)]));
   return [...new Map(items.map((work) => [work.item, work])).values()];
 }

@@ -33,6 +33,13 @@ export const guards: Guard[] = [
     test: `${REQUESTS} > many selectors without endpoints cost a bounded number of passes over the pods`,
   },
   {
+    guard: 'a report looks for custom workloads in a bounded number of groups',
+    file: 'src/management/check/operators.ts',
+    find: 'prefixes.slice(0, MAX_GROUP_VERSIONS)',
+    replace: 'prefixes',
+    test: `${REQUESTS} > the search for custom workloads reads a bounded number of groups, once`,
+  },
+  {
     guard: 'the health controller polls ever more slowly',
     file: 'src/controllers/workloads/health.ts',
     find: 'Math.min(POLL_MS.max, doubled)',

@@ -1,4 +1,5 @@
 import { afterAll, expect, test, vi } from 'vitest';
+import { at, objects } from '../../../../src/machinery/api/fields.ts';
 import { readReport } from '../../../../src/management/check/report.ts';
 import { APPS, CORE, container, Preview } from './support.ts';
 
@@ -156,4 +157,71 @@ test('a remedy names the likely workload or Service, and none that merely has th
       NoPodSelected: the selector app=database of the Service "c" matches no pod. Correct the selector, or deploy the workload
     "
   `);
+});
+
+const STORES = '/apis/example.com/v1/namespaces/default/stores';
+
+async function withStores(settings = {}): Promise<Preview> {
+  const preview = await Preview.start(settings);
+  const scale = { specReplicasPath: '.spec.replicas', statusReplicasPath: '.status.replicas' };
+  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
+  await preview.api.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+    metadata: { name: 'stores.example.com' },
+    spec: {
+      group: 'example.com',
+      scope: 'Namespaced',
+      names: { plural: 'stores', kind: 'Store' },
+      versions: [{ name: 'v1', served: true, storage: true, schema, subresources: { scale } }],
+    },
+  });
+  await preview.service('web');
+  await preview.ingress('web');
+  return preview;
+}
+
+const store = (name: string, spec = {}) => ({ apiVersion: 'example.com/v1', kind: 'Store', metadata: { name }, spec });
+
+test('on simulated nodes, the pods that only an operator would create fail no URL', async () => {
+  const preview = await withStores();
+  const failed = /^Not ready: Ingress default\/web \(does not answer\)\n {2}NoPodSelected/;
+  expect(await preview.report()).toMatch(failed);
+  await preview.api.create(STORES, store('web'));
+  expect(await preview.report()).toMatchInlineSnapshot(`
+    "Warning: Service default/web
+      NoOperator: the Service "web" selects no pod, because no operator has handled Store web. None runs on simulated nodes: test it with --nodes
+    "
+  `);
+  await preview.api.mergePatch(`${STORES}/web`, { spec: { template: { metadata: { labels: { app: 'wbe' } } } } });
+  expect(await preview.report()).toMatch(failed);
+  await preview.api.create(STORES, store('other', { template: { metadata: { labels: { app: 'web' } } } }));
+  expect(await preview.report()).toMatch(/^Warning: .*handled Store other/s);
+  await preview.api.mergePatch(`${STORES}/other`, { status: { replicas: 1 } });
+  expect(await preview.report()).toMatch(failed);
+  expect(await preview.loops.outbox()).toEqual([]);
+});
+
+test('a version that cannot be converted neither ends the report nor hides the stored one', async () => {
+  const preview = await withStores();
+  await preview.api.create(STORES, store('web'));
+  const crd = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/stores.example.com';
+  const [stored] = objects(at(await preview.api.get(crd), 'spec', 'versions'));
+  const clientConfig = { service: { namespace: 'default', name: 'web', port: 80 } };
+  await preview.api.mergePatch(crd, {
+    spec: {
+      versions: [stored!, { ...stored, name: 'alpha', storage: false }],
+      conversion: { strategy: 'Webhook', webhook: { conversionReviewVersions: ['v1'], clientConfig } },
+    },
+  });
+  await expect(preview.api.get(STORES.replace('v1', 'alpha'))).rejects.toThrow(/conversion/);
+  expect(await preview.report()).toMatch(/^Warning: .*handled Store web/s);
+});
+
+test('on other nodes, an operator gets ten minutes to handle its resource', async () => {
+  const preview = await withStores({ simulatedNodes: 0, workloadControllers: true });
+  await preview.api.mergePatch('/apis/networking.k8s.io/v1/namespaces/default/ingresses/web/status', {
+    status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } },
+  });
+  await preview.api.create(STORES, store('web'));
+  expect(await preview.report(590)).toMatch(/^Not ready: .*still starting\)\n {2}NoOperator/);
+  expect(await preview.report(20)).toMatch(/^Not ready: .*answer\)\n {2}NoOperator: .*Install that operator/);
 });

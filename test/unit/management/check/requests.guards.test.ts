@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { settledReport } from '../../../../src/local/check.ts';
 import { judgeEntryPoints } from '../../../../src/management/check/entry-points.ts';
 import { Clock } from '../../../../src/management/check/findings.ts';
+import { unhandledOnDemand } from '../../../../src/management/check/operators.ts';
 import { readReport } from '../../../../src/management/check/report.ts';
 import { Candidates, candidatesOnDemand } from '../../../../src/management/check/selectors.ts';
 import { Services } from '../../../../src/management/check/services.ts';
@@ -84,7 +85,13 @@ test('one report sends a bounded number of requests, and names what it leaves ou
   const port = { name: '', number: 80, target: 80, protocol: 'TCP' };
   const service = { namespace: 'a', name: 'web', isExternalName: false, selector: undefined, ports: [port] };
   const slice = { service: 'a/web', ports: [''], isSimulated: false, version: '1' };
-  const services = new Services([service], [slice], async () => new Candidates(), []);
+  const services = new Services(
+    [service],
+    [slice],
+    async () => new Candidates(),
+    async () => undefined,
+    [],
+  );
   const backends = [{ namespace: 'a', name: 'web', port: 80 }];
   const entries = Array.from({ length: 203 }, (_, i) => ({
     kind: 'Ingress',
@@ -116,4 +123,16 @@ test('many selectors without endpoints cost a bounded number of passes over the 
   });
   for (let i = 0; i < 99; i++) await find('a', { app: `${i}` });
   expect([(await find('a', { app: '99' })).matching('a', { app: '99' }).length, lists.length]).toEqual([1, 9]);
+});
+
+test('the search for custom workloads reads a bounded number of groups, once', async () => {
+  const metadata = { labels: { 'kube-aggregator.kubernetes.io/automanaged': 'true' } };
+  const items = Array.from({ length: 150 }, (_, i) => ({ metadata, spec: { group: `g${i}.example`, version: 'v1' } }));
+  let groups = 0;
+  const find = unhandledOnDemand(async (path) => {
+    groups += Number(path.includes('.example/'));
+    return path.includes('/apiservices?') ? { items } : undefined;
+  });
+  for (const namespace of ['a', 'b']) await find(namespace, { app: 'web' });
+  expect(groups).toBe(100);
 });
