@@ -88,7 +88,7 @@ test('each workload that is not ready appears once, with its cause', async () =>
     Not ready: StatefulSet default/rejected (0 of 3 ready)
       PodOSNotSupported: Failed to admit pod as the OS field doesn't match node OS
     Not ready: DaemonSet default/probe (0 of 2 ready)
-      Unhealthy: Readiness probe errored and resulted in unknown state: strconv.Atoi: parsing "web": invalid syntax
+      Unhealthy: a probe of container c names the port "web", which the container does not declare
     Not ready: Job default/failing (failed)
       BackoffLimitExceeded: Job has reached the specified backoff limit
       Error: container c exited with code 1
