@@ -19,9 +19,11 @@ import { unhandledOnDemand } from '../../management/check/operators.ts';
 import type { Get } from '../../management/check/read.ts';
 import { candidatesOnDemand } from '../../management/check/selectors.ts';
 import { Services, summarizeService, summarizeSlice } from '../../management/check/services.ts';
-import { eventKeys, judgeWorkloads } from '../../management/check/verdict.ts';
+import { eventKeys, judgeWorkloads, resourcesReleased } from '../../management/check/verdict.ts';
+import { controllerWork } from '../../protocol/services/controller-work.ts';
 import { type ControllerClient, core, type Filter } from '../runtime/client.ts';
 import { unlessMissing } from '../runtime/connection.ts';
+import { againIn, type Outcome } from '../runtime/outcome.ts';
 import { readList } from '../runtime/views.ts';
 import { pods } from './pods.ts';
 
@@ -34,7 +36,16 @@ const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
 const apiServices = builtinRow('apiregistration.k8s.io/v1', 'apiservices');
 const slices = builtinRow('discovery.k8s.io/v1', 'endpointslices');
 
-const NOTES = { reported: 'failing workloads', polledSince: 'health polled since', passed: 'passed probes' };
+const FINITE: Filter = {
+  selector: { labels: [], fields: [{ op: 'in', key: 'spec.restartPolicy', values: ['Never', 'OnFailure'] }] },
+};
+
+const NOTES = {
+  reported: 'failing workloads',
+  polledSince: 'health polled since',
+  passed: 'passed probes',
+  due: 'health due',
+};
 /** The pause between polls doubles within these bounds. */
 const POLL_MS = { min: 5_000, max: 640_000 };
 
@@ -68,7 +79,9 @@ async function ofWorkloads(cluster: ControllerClient, get: Get, clock: Clock): P
   const workloads = await suspectWorkloads(cluster, unready);
   const keys = eventKeys(unready, workloads);
   const events = keys.size > 0 ? await readEvents(get, (key) => keys.has(key)) : noEvents();
-  return judgeWorkloads(get, '', clock, { pods: unready, workloads, events });
+  const released = async (): Promise<Set<string>> =>
+    new Set((await summaries(cluster, pods, resourcesReleased, FINITE)).flat());
+  return judgeWorkloads(get, clock, { pods: unready, workloads, events, released });
 }
 
 /** `isAsked`: a client has seen another response, so no earlier one counts. */
@@ -93,7 +106,7 @@ async function ofEntryPoints(
   return findings;
 }
 
-/** Every run arrives at the same times, so their items merge and one chain of polls remains. */
+/** The pause doubles while nothing changes. */
 async function nextPoll(cluster: ControllerClient, { now, needsPolling }: Clock, hasChanged: boolean): Promise<number> {
   const known = hasChanged ? undefined : await cluster.notes.get<number>(NOTES.polledSince);
   const since = needsPolling ? (known ?? now) : undefined;
@@ -104,8 +117,8 @@ async function nextPoll(cluster: ControllerClient, { now, needsPolling }: Clock,
   return since + pause * (Math.floor((now - since) / pause) + 1);
 }
 
-/** The item `compare` only finds out whether a count is due. The item `probe` comes from a client's probe. */
-export async function countFailing(cluster: ControllerClient, item: string): Promise<void> {
+/** Returns when the verdict could change without a write. */
+async function count(cluster: ControllerClient, item: string): Promise<number> {
   const [get, clock] = [(path: string) => unlessMissing(cluster.api.get(path)), new Clock(cluster.now)];
   const workloads = await ofWorkloads(cluster, get, clock);
   const findings = [...workloads, ...(await ofEntryPoints(cluster, get, clock, workloads, item === 'probe'))];
@@ -114,9 +127,23 @@ export async function countFailing(cluster: ControllerClient, item: string): Pro
     'failing',
   );
   const hasChanged = ((await cluster.notes.get(NOTES.reported)) ?? '') !== summary;
-  if (item === 'compare' && hasChanged) return cluster.enqueue([countWork(cluster.now)]);
-  if (item !== 'compare') await cluster.connection.reportFailing(summary);
-  await cluster.notes.set(NOTES.reported, summary || undefined);
-  const due = Math.min(clock.next, await nextPoll(cluster, clock, hasChanged));
-  if (due < Infinity) await cluster.enqueue([countWork(due)]);
+  if (item !== 'compare') {
+    await cluster.connection.reportFailing(summary);
+    await cluster.notes.set(NOTES.reported, summary || undefined);
+  } else if (hasChanged) await cluster.enqueue([countWork(cluster.now)]);
+  return Math.min(clock.next, await nextPoll(cluster, clock, hasChanged));
+}
+
+/**
+ * The item `compare` only finds out whether a count is due, and `probe` repeats the requests that have passed. Only the
+ * item `timer` waits, so that a deadline which no longer matters does not wake the cluster.
+ */
+export async function countFailing(cluster: ControllerClient, item: string): Promise<Outcome> {
+  const before = await cluster.notes.get<number>(NOTES.due);
+  if (item === 'timer' && before !== undefined && before > cluster.now) return againIn(before - cluster.now);
+  const due = Math.ceil((await count(cluster, item)) / POLL_MS.min) * POLL_MS.min;
+  await cluster.notes.set(NOTES.due, due < Infinity ? due : undefined);
+  if (item === 'timer') return againIn(due - cluster.now);
+  if (due !== (before ?? Infinity)) await cluster.enqueue([controllerWork('workload-health', 'timer')]);
+  return 'done';
 }

@@ -32,7 +32,7 @@ import { unhandledOnDemand } from './operators.ts';
 import { type Get, listAll, optionally, pathInNamespace, readFirst, summarizeAll } from './read.ts';
 import { Candidates } from './selectors.ts';
 import { Services, summarizeService, summarizeSlice } from './services.ts';
-import { judgeWorkloads } from './verdict.ts';
+import { judgeWorkloads, readReleased } from './verdict.ts';
 import { autoscalerWarnings, claimWarnings, type Warnings } from './warnings.ts';
 
 export const SIMULATED =
@@ -170,8 +170,9 @@ export async function readReport(everywhere: Get, options: ReportOptions = {}): 
     autoscalerWarnings(optional),
   ]);
   const isProven = (workload: string, revision: string): boolean => pods.proven.has(`${workload} ${revision}`);
+  const released = (): Promise<Set<string>> => readReleased(everywhere, namespace);
   const [ofWorkloads, ofClaims, ofPolicies] = await Promise.all([
-    judgeWorkloads(everywhere, namespace, clock, { pods: pods.unready, workloads, events, isProven }),
+    judgeWorkloads(everywhere, clock, { pods: pods.unready, workloads, events, isProven, released }),
     claimWarnings(optional, pods.claims, events.causes),
     policyWarnings(optional, nodes),
   ]);

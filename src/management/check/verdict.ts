@@ -3,8 +3,9 @@
  * controller passes only those with the index term `failing`, so nothing else may lead to `failed`, except where no
  * controller runs.
  */
+import { isTerminal } from '../../apiserver/resources/controlled.ts';
 import { type PodHealth, podStateOf, READY_MS, SLOW_MS } from '../../apiserver/resources/health/pods.ts';
-import { quotaKey, resourcesReleased } from '../../apiserver/resources/health/turns.ts';
+import { quotaKey, resourcesHeld } from '../../apiserver/resources/health/turns.ts';
 import { lastSuccessOf, UNCHANGED_MS, type WorkloadHealth } from '../../apiserver/resources/health/workloads.ts';
 import { withoutPodName } from '../../apiserver/resources/readiness.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
@@ -24,6 +25,8 @@ export interface Observed {
   pods: readonly PodHealth[];
   workloads: readonly WorkloadHealth[];
   events: Events;
+  /** What the pods that end by themselves will release. It is asked at most once. */
+  released(): Promise<Set<string>>;
   /** Whether a pod of this version of a workload is ready. */
   isProven?(workload: string, revision: string): boolean;
 }
@@ -46,12 +49,16 @@ function once<T>(read: () => Promise<T>): () => Promise<T> {
   return () => (result ??= read());
 }
 
-/** What the pods that end by themselves will release. A user of one namespace sees only its pods. */
-async function readReleased(get: Get, namespace: string): Promise<Set<string>> {
+/** Undefined for a pod that will not end by itself, or has. */
+export const resourcesReleased = (pod: KubeObject): string[] | undefined =>
+  isTerminal(pod) || podStateOf(pod)?.state === 'failed' ? undefined : resourcesHeld(pod);
+
+/** A user of one namespace sees only its pods. */
+export async function readReleased(get: Get, namespace: string): Promise<Set<string>> {
   const released = new Set<string>();
   const widely: Get = async (path) => (await get(path, true)) ?? get(pathInNamespace(path, namespace), true);
   for await (const pod of listAll(widely, '/api/v1/pods', FINITE_PODS))
-    if (podStateOf(pod)?.state !== 'failed') for (const key of resourcesReleased(pod)) released.add(key);
+    for (const key of resourcesReleased(pod) ?? []) released.add(key);
   return released;
 }
 
@@ -63,10 +70,10 @@ class Judge {
   readonly #hasNoSlices: () => Promise<boolean>;
   readonly hasNoNodes: () => Promise<boolean>;
 
-  constructor(get: Get, namespace: string, clock: Clock, observed: Observed) {
+  constructor(get: Get, clock: Clock, observed: Observed) {
     [this.#get, this.#clock, this.#observed] = [get, clock, observed];
     const isEmpty = (path: string) => once(async () => (await readFirst(get, path))?.length === 0);
-    this.#released = once(() => readReleased(get, namespace));
+    this.#released = once(observed.released);
     this.#hasNoSlices = isEmpty('/apis/resource.k8s.io/v1/resourceslices');
     this.hasNoNodes = isEmpty('/api/v1/nodes');
   }
@@ -106,10 +113,11 @@ class Judge {
   async #refusal({ id, uid, refusal, failures }: WorkloadHealth): Promise<Judgement | undefined> {
     if (refusal === undefined) return undefined;
     const [{ since, lacksPods }, { blocked, rejected }] = [refusal, this.#observed.events];
-    this.#clock.needsPolling ||= this.#clock.now < since + SLOW_MS;
     const event = [lacksPods && blocked.get(uid), failures === undefined && rejected.get(ownerKey(id))].find(
       (one) => one && one.at >= since - SAME_RUN_MS,
     );
+    // Whatever ends a refusal changes the workload's status. Only a Job waits before its next attempt.
+    this.#clock.needsPolling ||= !event && this.#clock.now < since + (failures === undefined ? UNCHANGED_MS : SLOW_MS);
     if (!event) return undefined;
     const isQueued = failures !== undefined && event.line.includes('exceeded quota');
     return isQueued && (await this.#released()).has(quotaKey(subjectOf(id).namespace))
@@ -147,13 +155,8 @@ function statusOf(kind: string, own: WorkloadHealth | undefined, { state }: Judg
 }
 
 /** In the order of the workloads, and then bare pods and those of operators. */
-export async function judgeWorkloads(
-  get: Get,
-  namespace: string,
-  clock: Clock,
-  observed: Observed,
-): Promise<Finding[]> {
-  const judge = new Judge(get, namespace, clock, observed);
+export async function judgeWorkloads(get: Get, clock: Clock, observed: Observed): Promise<Finding[]> {
+  const judge = new Judge(get, clock, observed);
   const groups = Map.groupBy(observed.pods, ({ workload }) => workload);
   const owners = new Map(observed.workloads.map((one) => [one.id, one]));
   const findings: Finding[] = [];

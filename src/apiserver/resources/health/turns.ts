@@ -40,9 +40,9 @@ export function resourcesLacked(pod: KubeObject, refusal: JsonObject): string[] 
   ];
 }
 
-/** Of a pod that has not finished. */
-export function resourcesReleased(pod: KubeObject): string[] {
-  if (!endsByItself(pod) || nodeNameOf(pod) === '') return [];
+/** Of a pod that has not finished. Undefined unless it will. */
+export function resourcesHeld(pod: KubeObject): string[] | undefined {
+  if (!endsByItself(pod) || nodeNameOf(pod) === '') return undefined;
   const shared = [siblingKey(pod), 'pods', quotaKey(text(pod.metadata.namespace))];
   return [...shared, ...resourceNames(pod), ...(needsDevices(pod) ? [DEVICES] : [])];
 }

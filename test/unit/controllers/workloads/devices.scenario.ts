@@ -66,6 +66,7 @@ test('a waiting pod is tried again when its claim, its class and a slice arrive 
   expect(await fateOf(cluster, 'p')).toBeUndefined();
   expect((await readReport((path) => cluster.find(path))).notReady[0]!.causes).toEqual([
     'the pod waits for a ResourceClaim to exist, or for its devices to be ready: c',
+    expect.stringMatching(/^NoResourceSlices: /),
   ]);
   await addClaim(cluster, 'c', [request({ deviceClassName: 'later' })]);
   expect(await fateOf(cluster, 'p')).toContain('request gpu: device class later does not exist');

@@ -168,7 +168,7 @@ describe('the delay after a failure', () => {
     await settled(exit(cluster, (await active())[0]!, 1));
     await expectPodAfter(10);
     await settled(exit(cluster, (await active())[0]!, 1));
-    expect(cluster.notes).toHaveLength(1);
+    expect(cluster.notes.filter((key) => !key.startsWith('health '))).toEqual(['job default/pi']);
     cluster.loseNotes();
     await settled(cluster.api.mergePatch(JOB, { metadata: { labels: { a: 'b' } } }));
     await expectPodAfter(20);
