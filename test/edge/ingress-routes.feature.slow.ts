@@ -81,7 +81,9 @@ test('a protection closes its paths under every name, and a warning, an event, t
   await inForce();
   for (const url of [admin!, `${admin}admin`, `${open}admin/users`, `${open}/%61dmin`])
     expect(await visitor.page(url)).toMatch(/^403 This Ingress is not served, because the annotation ".*auth-type"/);
-  expect(pods.flatMap(({ requests }) => requests)).toEqual([]);
+  // The report has requested only the open path.
+  const seen = pods.flatMap(({ requests }) => requests.map(({ url, headers }) => `${url} ${headers['user-agent']}`));
+  expect([...new Set(seen)]).toEqual(['/ gunwale-probe']);
   expect((await echo(`${open}other`)).url).toBe('/other');
   const annotations = { 'gunwale.dev/serve-unprotected': 'true' };
   const patched = await shop.fetch(`${INGRESSES}/admin`, { method: 'PATCH', body: { metadata: { annotations } } });
