@@ -70,27 +70,34 @@ describe.each([false, true])('with isolateClusters %s', (isolateClusters) => {
     const podOf = async (name: string) =>
       (await itemsOf(lab, `${CORE}/pods`)).find((pod) => pod.metadata.name === name);
     const messageOf = async (name: string) => (await podOf(name)).status.conditions?.[0].message;
-    const submit = async (name: string, count: number) => {
-      const requests = Array.from({ length: count }, (_, i) => ({
+    /** Each request wants its devices on one root. */
+    const submit = async (name: string, length: number, count: number) => {
+      const requests = Array.from({ length }, (_, i) => ({
         name: `r${i}`,
-        exactly: { deviceClassName: 'gpu' },
+        exactly: { deviceClassName: 'gpu', count },
       }));
-      await lab.json(claimsOf('default'), { body: named(name, { spec: { devices: { requests } } }) });
+      const constraints = requests.map((one) => ({ matchAttribute: 'example.com/root', requests: [one.name] }));
+      await lab.json(claimsOf('default'), { body: named(name, { spec: { devices: { requests, constraints } } }) });
       const resourceClaims = [{ name: 'gpu', resourceClaimName: name }];
       const spec = { containers: [{ name: 'c', image: 'i' }], resourceClaims, terminationGracePeriodSeconds: 0 };
       await lab.json(`${CORE}/pods`, { body: named(name, { spec }) });
     };
     await lab.json(`${DRA}/deviceclasses`, { body: named('gpu', { spec: {} }) });
-    await submit('small', 1);
+    await submit('small', 1, 1);
     await expect.poll(() => messageOf('small'), WAIT).toContain('cannot allocate all claims');
 
     const conditions = { bindingConditions: ['Attached'], bindingFailureConditions: ['Failed'] };
-    const devices = Array.from({ length: 20 }, (_, i) => ({ name: `gpu-${i}`, ...conditions }));
+    const devices = Array.from({ length: 45 }, (_, i) => ({
+      name: `gpu-${i}`,
+      attributes: { root: { int: Math.floor(i / 3) } },
+      ...conditions,
+    }));
     const pool = { name: 'pool', resourceSliceCount: 1 };
     const spec = { driver: 'example.com', nodeName: 'simulated-0', pool, devices };
     await lab.json(`${DRA}/resourceslices`, { body: named('pool', { spec }) });
     await expect.poll(() => allocated(lab), WAIT).toHaveLength(1);
-    await submit('large', 20);
+    // No bound sees that 15 roots of three devices are too few for 16 pairs.
+    await submit('large', 16, 2);
     await expect.poll(() => messageOf('large'), WAIT).toContain('the search reached its limit of steps');
     expect((await podOf('small')).spec.nodeName).toBeUndefined();
 
