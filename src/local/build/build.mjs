@@ -43,6 +43,16 @@ const uncached = {
   },
 };
 
+/** uPlot attaches every kind of chart to its export, which keeps a bundler from dropping those that no page draws. */
+const linesOnly = {
+  name: 'lines-only',
+  setup(build) {
+    build.onLoad({ filter: /uPlot\.esm\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace(/\(paths\.(?:stepped|bars|spline) {1,9}= \w{1,20}\);/g, ''),
+    }));
+  },
+};
+
 const common = { bundle: true, format: 'esm', legalComments: 'none', loader: { '.sql': 'text' }, metafile: true };
 /** Every MB of a script costs workerd five MB of memory. Names stay as they are: stack traces are read by people. */
 const forWorkerd = {
@@ -90,7 +100,7 @@ const productsOf = (root) => [
   {
     output: 'assets/console/index.html',
     entry: 'src/console/main.tsx',
-    options: { ...common, minify: true, target: 'es2023', write: false, plugins: [uncached] },
+    options: { ...common, minify: true, target: 'es2023', write: false, plugins: [uncached, linesOnly] },
     assemble: consolePage,
     sources: [TEMPLATE, 'src/local/build/console-page.mjs'],
   },

@@ -39,7 +39,7 @@ async function readScalable(get: Get): Promise<Scalable[]> {
     const resources = objects(at((await get(prefix)) as JsonObject | undefined, 'resources'));
     const names = new Set(resources.map(({ name }) => name));
     for (const { name, kind, namespaced } of resources) {
-      const key = prefix.replace(/[^/]*$/, text(name));
+      const key = `${prefix.slice(0, prefix.lastIndexOf('/'))}/${text(name)}`;
       if (namespaced === true && names.has(`${text(name)}/scale`))
         found.set(key, {
           kind: text(kind),

@@ -21,15 +21,17 @@ export const JURISDICTIONS = ['eu', 'us', 'fedramp', 'fedramp-high'] as const;
 
 export type Location = (typeof LOCATIONS)[number];
 
-const placementSchema = v.object({
-  replicas: v.picklist([1, 3, 5]),
-  /** Replicas take these in turn. The leader prefers the first. */
-  locations: v.pipe(v.array(v.picklist(LOCATIONS)), v.minLength(1), v.maxLength(5)),
-  /** Part of every object's id, so it cannot change once the cluster exists. */
-  jurisdiction: v.exactOptional(v.picklist(JURISDICTIONS)),
-});
+/** A function, so that the console's bundle can leave it and its library out. */
+const placementSchema = () =>
+  v.object({
+    replicas: v.picklist([1, 3, 5]),
+    /** Replicas take these in turn. The leader prefers the first. */
+    locations: v.pipe(v.array(v.picklist(LOCATIONS)), v.minLength(1), v.maxLength(5)),
+    /** Part of every object's id, so it cannot change once the cluster exists. */
+    jurisdiction: v.exactOptional(v.picklist(JURISDICTIONS)),
+  });
 
-export type Placement = v.InferOutput<typeof placementSchema>;
+export type Placement = v.InferOutput<ReturnType<typeof placementSchema>>;
 
 export const LOCATIONS_WITHIN: Record<NonNullable<Placement['jurisdiction']>, Location[]> = {
   eu: ['weur', 'eeur'],
@@ -38,11 +40,9 @@ export const LOCATIONS_WITHIN: Record<NonNullable<Placement['jurisdiction']>, Lo
   'fedramp-high': ['wnam', 'enam'],
 };
 
-const placementText = v.pipe(v.string(), v.parseJson(), placementSchema);
-
 /** Throws an Error that names the invalid field. */
 export function parsePlacement(text: string): Placement {
-  const result = v.safeParse(placementText, text);
+  const result = v.safeParse(v.pipe(v.string(), v.parseJson(), placementSchema()), text);
   if (result.success) return result.output;
   const [issue] = result.issues;
   throw new Error(['GUNWALE_PLACEMENT', v.getDotPath(issue), issue.message].filter(Boolean).join(': '));
