@@ -46,3 +46,7 @@ export const edited = ({ object, old }: Change, ...path: string[]): boolean =>
 /** Whether an update changed what `view` shows of the object. */
 export const differs = ({ object, old }: Change, view: (object: KubeObject) => JsonValue): boolean =>
   old !== undefined && !deepEqual(view(object), view(old));
+
+/** The states before and after a write; undefined where the object does not exist. */
+export const statesOf = ({ object, old, gone }: Change): (KubeObject | undefined)[] =>
+  gone ? [object, undefined] : [old, object];

@@ -51,6 +51,7 @@ export interface PodHealth extends PodState {
   createdAt: number;
 }
 
+/** 0 for an absent time. */
 export const timeOf = (value: JsonValue | undefined): number => Date.parse(text(value)) || 0;
 
 /** The pods of one version of a workload's template have the same. */

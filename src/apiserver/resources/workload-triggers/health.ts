@@ -4,7 +4,7 @@ import { at, objects, size } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
-import { became, edited, groupKindOf, isNew, type Triggered } from '../change.ts';
+import { became, edited, groupKindOf, isNew, statesOf, type Triggered } from '../change.ts';
 import { isTerminal, nodeNameOf } from '../controlled.ts';
 import { unhandledLabels } from '../health/operated.ts';
 import { podFailsFrom, podStateOf } from '../health/pods.ts';
@@ -74,12 +74,8 @@ export const countWork = (now = 0, subject: '' | 'probe' = ''): WorkItem =>
 const count = ({ now }: WorkloadChange): WorkItem => countWork(now?.getTime());
 const countIfFailing = (change: WorkloadChange): WorkItem => ({ ...count(change), ifTerm: FAILING });
 
-function statesOf<T>({ object, old, gone }: WorkloadChange, view: (one: KubeObject) => T): (T | undefined)[] {
-  return gone ? [view(object), undefined] : [old && view(old), view(object)];
-}
-
 function ownChange(change: WorkloadChange): WorkItem | undefined {
-  const [before, after] = statesOf(change, failsFrom);
+  const [before, after] = statesOf(change).map((state) => state && failsFrom(state));
   if (before === after) return undefined;
   // One more failing replica changes no count. Finding that out at once spares the cluster another alarm.
   return after === 0 ? controllerWork('workload-health', 'compare') : count(change);
@@ -111,7 +107,7 @@ const readyEndpoints = ({ endpoints, ports = null }: KubeObject): JsonValue | un
 };
 
 const changes = (change: WorkloadChange, view: (one: KubeObject) => JsonValue | undefined): boolean => {
-  const [before, after] = statesOf(change, view);
+  const [before, after] = statesOf(change).map((state) => state && view(state));
   return !deepEqual(before, after);
 };
 

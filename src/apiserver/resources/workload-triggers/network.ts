@@ -4,7 +4,7 @@ import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/a
 import { controllerWork as work } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
-import { edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
+import { edited, inNamespace, isNew, nameOf, statesOf, type Triggered } from '../change.ts';
 import { isDeleting, isReady, isTerminal, nodeNameOf } from '../controlled.ts';
 import { labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
@@ -48,10 +48,6 @@ export function zoneCapacityOf(node: KubeObject): { zone: string; cpu: string } 
 /** An item about the Services that select any of these pods. */
 export const podsWork = (pods: readonly KubeObject[]): WorkItem =>
   work('endpointslice', `pods:${[...new Set(pods.map(labelSubject))].join('\n')}`);
-
-/** The states before and after a write; undefined where the object does not exist. */
-const statesOf = ({ object, old, gone }: WorkloadChange): (KubeObject | undefined)[] =>
-  gone ? [object, undefined] : [old, object];
 
 const shownOf = (pod: KubeObject | undefined): JsonValue | undefined =>
   pod && [labelSubject(pod), list(at(pod, 'status', 'podIPs')), nodeNameOf(pod), isReady(pod), isDeleting(pod)];

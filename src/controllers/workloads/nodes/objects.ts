@@ -1,9 +1,11 @@
 /** What the controllers of nodes share. */
 import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
-import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
+
+export { timeOf } from '../../../apiserver/resources/health/pods.ts';
 
 export const nodes = core('nodes');
 
@@ -11,8 +13,6 @@ export const NODE_CONTROLLER = 'node-controller';
 
 export const conditionsOf = (object: KubeObject): JsonObject[] => objects(at(object, 'status', 'conditions'));
 
-/** 0 for an absent time. */
-export const timeOf = (value: JsonValue | undefined): number => Date.parse(text(value)) || 0;
 export const stamp = (time: number): string => formatTime(new Date(time));
 
 /** Replaces or appends a condition. Its transition time moves only with its status. */
