@@ -13,13 +13,17 @@ export const LOCAL_INGRESS_DOMAIN = 'ingress.localhost';
 export const INGRESS_LINKS_PATH = '/gunwale/ingress/links';
 /** Gives an {@link IngressState}. */
 export const INGRESS_STATE_PATH = '/gunwale/ingress';
-/** Takes `namespace`, `name` and any number of `host` in its query, and gives {@link IngressNames}. */
+/** Takes `namespace`, `name`, `kind` and any number of `host` in its query, and gives {@link IngressNames}. */
 export const INGRESS_NAMES_PATH = '/gunwale/ingress/names';
 export const LINK_PARAMETER = 'gunwale-link';
 /** With this prefix, a browser lets no other host set it. */
 export const LINK_COOKIE = '__Host-gunwale-link';
 export const DEFAULT_LINK_SECONDS: number = 24 * 3600;
 export const MAX_LINK_SECONDS: number = 30 * 24 * 3600;
+
+/** What can have names, links and probes. A request without a `kind` means an Ingress. */
+export const SERVED_KINDS = ['Ingress', 'HTTPRoute', 'Gateway'] as const;
+export type ServedKind = (typeof SERVED_KINDS)[number];
 
 export interface IngressState {
   mode: (typeof INGRESS_MODES)[number];
@@ -33,6 +37,8 @@ export interface IngressNames {
 }
 
 export interface IngressLinkRequest {
+  /** A server of 0.4.0 rejects it. */
+  kind?: ServedKind;
   namespace: string;
   name: string;
   expirationSeconds?: number;

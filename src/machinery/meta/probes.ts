@@ -1,6 +1,6 @@
 /** Requests that a cluster sends to its own applications and webhooks, so that the report can tell whether they respond. */
 
-/** Relative to a cluster. Takes `namespace` and `name` in its query, and gives {@link Probes}. */
+/** Relative to a cluster. Takes `namespace`, `name` and `kind` in its query, and gives {@link Probes}. */
 export const INGRESS_PROBES_PATH = '/gunwale/ingress/probes';
 /** Gives {@link ServiceWebhooks}. */
 export const WEBHOOKS_PATH = '/gunwale/webhooks';
@@ -9,7 +9,7 @@ export const WEBHOOK_PROBES_PATH = '/gunwale/webhooks/probes';
 
 /** The outcome of one request. */
 export interface Probe {
-  /** The name of the Service that it was meant for. */
+  /** The Service that it was meant for: its name, or `NAMESPACE/NAME` if that is another namespace than the route's. */
   service: string;
   url: string;
   status: number;

@@ -1,0 +1,38 @@
+/** The Gateway API as the edge serves it, for the Worker, the CLI and the console. */
+
+export const GATEWAY_GROUP = 'gateway.networking.k8s.io';
+export const GATEWAY_CLASS = 'gunwale';
+export const GATEWAY_CONTROLLER = 'gunwale.dev/gateway';
+/** A route's parent of this name needs no Gateway object. */
+export const BUILT_IN_PARENT = 'gunwale';
+/** The release whose CRDs `--gateway-api` installs, and whose fields the edge knows. */
+export const GATEWAY_API_RELEASE = 'v1.6.1';
+export const BUNDLE_VERSION = 'gateway.networking.k8s.io/bundle-version';
+
+/** Takes `namespace` in its query, and gives a {@link RouteReport}. */
+export const ROUTE_REPORT_PATH = '/gunwale/ingress/routes';
+
+export interface RouteProblem {
+  reason: string;
+  message: string;
+}
+
+/** What the edge makes of one object. */
+export interface RouteEntry {
+  /** An Ingress is listed only with the problems that HTTPRoutes cause for it. */
+  kind: 'HTTPRoute' | 'Gateway' | 'Ingress';
+  name: string;
+  /** `host` is empty for a route without hostnames. `url` ends in a slash. */
+  names: { host: string; url: string }[];
+  /** All that is not honored. */
+  problems: RouteProblem[];
+  /** Those of the problems for which visitors get 500, except for a missing Service or port. */
+  failures: RouteProblem[];
+  /** The Services that can get its requests. They may be missing. */
+  backends: { namespace: string; name: string; port: number }[];
+}
+
+export interface RouteReport {
+  /** The namespace's HTTPRoutes and Gateways that are served or have a problem. */
+  entries: RouteEntry[];
+}
