@@ -1,7 +1,10 @@
-/** Paths that are regular expressions. As in ingress-nginx, they ignore case and match at the start of a path. */
+/**
+ * Paths that are regular expressions. Those of Ingresses ignore case and match at the start of a path, as in ingress-nginx.
+ * Those of HTTPRoutes respect case and match a whole value.
+ */
 import type { RE2JS } from 're2js';
 import { asciiLowerCase } from '../../machinery/meta/ingress.ts';
-import { matchesOf, userRegex } from '../../util/user-regex.ts';
+import { hasMatch, matchesOf, userRegex } from '../../util/user-regex.ts';
 import { metered, spend, WorkExceeded, type WorkMeter } from '../../util/work-meter.ts';
 
 /** For one visit, or for the patterns of one namespace. About a tenth of a second. */
@@ -16,6 +19,38 @@ export const literalStartOf = (path: string): string => /^[^\\^$*+?()[\]{}|]*/.e
 
 /** RE2's message if the path is invalid. Call it within {@link meterPatterns}. */
 export const patternOf = (path: string): RE2JS | string => userRegex(`(?i)^(?:${path})`);
+
+/** With the flag, an escaped line break cannot take a path out of `/admin/.*`. */
+export const wholePatternOf = (pattern: string): RE2JS | string => userRegex(`(?s)^(?:${pattern})$`);
+
+export function matchesWhole(pattern: string, value: string): boolean {
+  const regex = wholePatternOf(pattern);
+  return typeof regex !== 'string' && hasMatch(regex, value);
+}
+
+/** Also true where it is hard to tell. */
+function hasOuterAlternative(pattern: string): boolean {
+  if (!pattern.includes('|')) return false;
+  const rest = pattern.replace(/\\./gs, '_').replace(/\[[^[\]]+\]/g, '_');
+  if (pattern.includes('\\Q') || /[[\]]/.test(rest)) return true;
+  let depth = 0;
+  for (const character of rest) {
+    depth += Number(character === '(') - Number(character === ')');
+    if (depth < 0 || (depth === 0 && character === '|')) return true;
+  }
+  return false;
+}
+
+/** What every match of a pattern begins with, apart from case. It may be empty. */
+export function requiredStartOf(pattern: string): string {
+  if (hasOuterAlternative(pattern)) return '';
+  const body = pattern.replace(/^\^/, '');
+  const end = body.search(/[\\^$*+?()[\]{}|.]|\P{ASCII}/u);
+  if (end < 0) return body;
+  // A repetition also applies across a group that only sets flags, and across an empty quotation.
+  const isOptional = /^(?:[*?{]|\+[*?{(\\]|\(\?[a-zA-Z-]*\)|\\Q)/.test(body.slice(end));
+  return body.slice(0, Math.max(0, end - Number(isOptional)));
+}
 
 export const newPatternMeter = (): WorkMeter => ({ steps: PATTERN_STEPS });
 

@@ -11,6 +11,7 @@ import { utf8Bytes, utf8Text } from '../../util/utf8-bytes.ts';
 import { spend, type WorkMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
 import { type Options, readAnnotations, roleOf } from './annotations.ts';
+import type { HttpMatch } from './gateway/types.ts';
 import { hasOperators, meterPatterns, patternOf } from './patterns.ts';
 import { coversHost, SERVE_UNPROTECTED } from './protections.ts';
 import { type Backend, backendKey, portFor, type Services } from './services.ts';
@@ -19,7 +20,7 @@ const MAX_PROBLEMS = 16;
 const MAX_SHOWN_LENGTH = 120;
 const [ROUTE_STEPS, PROBLEM_STEPS] = [500, 50];
 
-/** The hosts and paths of a namespace's Ingresses. */
+/** The hosts and paths of a namespace's Ingresses, with the hosts and matches of its HTTPRoutes. */
 export const MAX_RULES = 5_000;
 /** The stored size of a namespace's Ingresses, with their classes, Services and EndpointSlices. */
 export const MAX_ROUTE_BYTES: number = 6 << 20;
@@ -27,20 +28,23 @@ export const MAX_ROUTE_BYTES: number = 6 << 20;
 export const TOO_LARGE: string = `the Ingresses of this namespace are not served, because they exceed ${MAX_RULES} hosts and paths, or ${MAX_ROUTE_BYTES >> 20} MiB with their Services and EndpointSlices, or have too many endpoints or annotations`;
 
 export interface Route {
+  /** Its owner: the name of an Ingress, or `ownerOf` an HTTPRoute. */
   ingress: string;
   /** Of the rule, or empty. */
   host: string;
   /** A character for each byte. Empty for the default backend. */
   path: string;
-  /** `ImplementationSpecific` is served as `Prefix`. */
-  type: 'Exact' | 'Prefix' | 'ImplementationSpecific';
+  /** `ImplementationSpecific` is served as `Prefix`. Only an HTTPRoute has `RegularExpression`. */
+  type: 'Exact' | 'Prefix' | 'ImplementationSpecific' | 'RegularExpression';
   /** If one route of a host has this, all its paths are regular expressions. */
   usesRegex: boolean;
+  /** That of an HTTPRoute is empty until a request has chosen one. */
   backend: Backend;
   options: Options;
-  /** An annotation that restricts access. A public cluster does not serve the route. */
+  /** An annotation or policy that restricts access. A public cluster does not serve the route. */
   protection: string | undefined;
   role: ReturnType<typeof roleOf>;
+  http?: HttpMatch;
 }
 
 export interface Plan {
@@ -103,6 +107,9 @@ export const shownRoute = (route: Route): string =>
 export const routesOf = ({ routes, defaultRoute }: Pick<Plan, 'routes' | 'defaultRoute'>): Route[] =>
   defaultRoute ? [...routes, defaultRoute] : routes;
 
+export const servicesBehind = ({ backend, http }: Route): string[] =>
+  http?.rule.backends.map((one) => one.backend.service) ?? [backend.service];
+
 const pathProblem = (route: Route, why: string): Problem => ({
   reason: 'InvalidPath',
   message: `path ${shownPath(route)} ${why}`,
@@ -147,10 +154,11 @@ function tlsProblems(ingress: KubeObject): Problem[] {
   return [{ reason: 'UnsupportedField', message }];
 }
 
-function protectionProblem(subject: string, isWaived: boolean): Problem {
+/** `holder`: the object whose annotation waives it. */
+export function protectionProblem(subject: string, isWaived: boolean, kind = 'Ingress', holder = 'it'): Problem {
   const outcome = isWaived
-    ? `Because of "${SERVE_UNPROTECTED}", the Ingress is served without it`
-    : `A public cluster does not serve this Ingress, unless it has the annotation "${SERVE_UNPROTECTED}: true"`;
+    ? `Because of "${SERVE_UNPROTECTED}", the ${kind} is served without it`
+    : `A public cluster does not serve this ${kind}, unless ${holder} has the annotation "${SERVE_UNPROTECTED}: true"`;
   return {
     reason: 'ProtectionNotEnforced',
     message: `${subject} restricts access or may do so, but is not enforced. ${outcome}`,

@@ -74,7 +74,7 @@ function exampleFor(routes: NamespaceRoutes, ingress: string, way: Way, domain: 
 /** One for each backend of the Ingress, to the shortest path that leads there. Call it under a meter. */
 export function* examplesOf(routes: NamespaceRoutes, ingress: string, domain: string): Generator<Example> {
   const defaultRoute = routes.sites.values().find((site) => site.ingress === ingress)?.defaultRoute;
-  const all = [defaultRoute ?? [], ...routes.paths.values()].flat();
+  const all = [defaultRoute ?? [], ...routes.paths.values().map((host) => host.routes)].flat();
   spend(ROUTE_STEPS * all.length);
   const ways = all.flatMap((route) => wayOf(routes, ingress, route));
   const done = new Set<string>();

@@ -73,8 +73,8 @@ export function replacementOf({ options: { proxyRedirect } }: Route, request: Po
 
 /** `app-root` holds for its host, also where no rule matches the root. */
 export function appRootOf(rules: Rules, site: Site): string | undefined {
-  const routes = site.host === '' ? hostlessRoutes(rules, site) : (rules.paths.get(site.host) ?? []);
-  const root = [...routes, site.defaultRoute].find((route) => route?.options.appRoot !== undefined)?.options.appRoot;
+  const routes = site.host === '' ? hostlessRoutes(rules, site) : (site.listener ?? rules).paths.get(site.host);
+  const root = routes?.appRoot ?? site.defaultRoute?.options.appRoot;
   return root === '/' ? undefined : root;
 }
 

@@ -77,7 +77,7 @@ const portsIn = (services: Services): ServicePort[] => [...services.values()].fl
 
 function itemsIn({ services, paths, sites }: Planned): number {
   const endpoints = sum(portsIn(services).map((port) => 1 + port.endpoints.length));
-  return endpoints + sites.size + sum(paths.values().map(({ length }) => length));
+  return endpoints + sites.size + sum(paths.values().map(({ routes }) => routes.length));
 }
 
 function bytesOf(value: NamespaceRoutes | Namespaces | undefined): number {

@@ -1,37 +1,60 @@
-/** Chooses the route of a request among the Ingresses of a namespace. */
+/** Chooses the route of a request among the Ingresses and HTTPRoutes of a namespace. */
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
-import { trimRight } from '../../util/go-strings.ts';
 import { spend } from '../../util/work-meter.ts';
 import { labelOf, servedLabelOf } from '../config/ingress-names.ts';
 import type { Merged, Served } from './canaries.ts';
-import { addGuards, emptyGuards, type Guards, guardOf, isOrphan, wildcardOf } from './guarded-paths.ts';
-import { capturesOf, exampleOf, meterPatterns } from './patterns.ts';
+import { addGuards, emptyGuards, type Guards, guardOf, isOrphan, wildcardsOf } from './guarded-paths.ts';
+import { examplePathOf, meetsConditions, NO_VALUES, outranks, pathCaptures, rankOf, type Values } from './matching.ts';
+import { meterPatterns } from './patterns.ts';
 import type { Plan, Route } from './plan.ts';
 import { addRedirectHosts, type RedirectHosts } from './redirect-hosts.ts';
+import { RouteIndex } from './route-index.ts';
 import { escapePath } from './target.ts';
 
 /** To hash the names of a host, and to compare a path with a route. */
 const [HOST_STEPS, COMPARE_STEPS] = [4_000, 10];
 
+/** The routes that share a host. */
+export interface HostRoutes {
+  routes: Route[];
+  /** Gives positions in `routes`. */
+  index: RouteIndex<number>;
+  /** An Ingress has made all paths of Ingresses regular expressions. */
+  usesRegex: boolean;
+  appRoot: string | undefined;
+}
+
+/** Routes that can serve each other's names. A namespace has one such scope, and each listener of a Gateway its own. */
+export interface Scope {
+  /** By the host of their rule. In a namespace's scope, rules without a host are under `hostlessKey`. */
+  paths: Map<string, HostRoutes>;
+  guards: Guards;
+}
+
 /** What one generated name stands for. */
-export interface Site extends Pick<Plan, 'protection'>, Omit<Served, 'routes'> {
+export interface Site extends Pick<Plan, 'protection' | 'defaultRoute'> {
+  /** Its owner: the name of an Ingress, or `ownerOf` an HTTPRoute or Gateway. */
   ingress: string;
   /** Of the rule, or empty. */
   host: string;
-  /** The name is the rule's host, so no hash proves that it belongs to this Ingress. */
+  /** The name is the rule's host, so no hash proves that it belongs to this owner. */
   isClaimed: boolean;
+  /** Set for the name of a Gateway. */
+  listener?: Scope;
+  /** Its Gateway admits the routes of other namespaces. */
+  isShared?: boolean;
+  /** Why all requests get 500. */
+  refusal?: string | undefined;
 }
 
-/** The Ingresses of one namespace. Keys are names that users choose, so these are maps. */
-export interface Rules {
+/** The routing table of one namespace. Keys are names that users choose, so these are maps. */
+export interface Rules extends Scope {
   /** By label. */
   sites: Map<string, Site>;
-  /** By the host of their rule. */
-  paths: Map<string, Route[]>;
-  /** By the name of an Ingress and the host of a rule. */
+  /** By an owner and the host of a rule. */
   labels: Map<string, Map<string, string>>;
-  guards: Guards;
+  listeners: Scope[];
   canaries: Merged['canaries'];
   redirectHosts: RedirectHosts;
 }
@@ -45,99 +68,134 @@ export const emptyRules = (): Rules => ({
   sites: new Map(),
   paths: new Map(),
   labels: new Map(),
+  listeners: [],
   guards: emptyGuards(),
   canaries: new Map(),
   redirectHosts: new Map(),
 });
 
-/** `served`: for a canary, what remains of its plan. */
-export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: Plan, served: Served = plan): void {
-  const [ingress, { protection }, { defaultRoute, hostless: shared }] = [object.metadata.name!, plan, served];
-  spend(HOST_STEPS * ruleHostsOf(object).length);
-  const labels = new Map(ruleHostsOf(object).map((host) => [host, servedLabelOf(uid, object, host)]));
-  rules.labels.set(ingress, labels);
-  const hostless = labelOf(uid, object, '');
-  for (const [host, label] of labels) {
-    const site = { ingress, host, defaultRoute, protection, isClaimed: false, ...(shared && { hostless: shared }) };
+/** Rules without a host belong to their owner alone. No host has a space. */
+export const hostlessKey = (owner: string): string => ` ${owner}`;
+
+export function addRoute({ paths }: Scope, key: string, route: Route): void {
+  const host = paths.get(key) ?? { routes: [], index: new RouteIndex(), usesRegex: false, appRoot: undefined };
+  paths.set(key, host);
+  host.index.add(route, host.routes.push(route) - 1);
+  host.usesRegex ||= route.usesRegex;
+  host.appRoot ??= route.options.appRoot;
+}
+
+/** Gives the object a name for each of the sites, which are all its own. Returns the labels by host. */
+export function addSites(
+  rules: Rules,
+  uid: string,
+  object: KubeObject,
+  sites: Omit<Site, 'isClaimed'>[],
+): Map<string, string> {
+  spend(HOST_STEPS * sites.length);
+  const [labels, hostless] = [new Map<string, string>(), labelOf(uid, object, '')];
+  for (const one of sites) {
+    const [site, label] = [{ ...one, isClaimed: false }, servedLabelOf(uid, object, one.host)];
     const isClaimed = label !== hostless;
     if (!isClaimed || !rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed });
     // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
-    rules.sites.set(labelOf(uid, object, host), site);
+    rules.sites.set(labelOf(uid, object, site.host), site);
+    rules.labels.set(site.ingress, labels.set(site.host, label));
   }
+  return labels;
+}
+
+/** `served`: for a canary, what remains of its plan. */
+export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: Plan, served: Served = plan): void {
+  const [ingress, { protection }, { defaultRoute, hostless = [] }] = [object.metadata.name!, plan, served];
+  const sites = ruleHostsOf(object).map((host) => ({ ingress, host, defaultRoute, protection }));
+  const labels = addSites(rules, uid, object, sites);
   addGuards(rules.guards, ingress, plan, labels);
   addRedirectHosts(rules.redirectHosts, plan, labels);
-  for (const route of served.routes) {
-    if (!rules.paths.has(route.host)) rules.paths.set(route.host, []);
-    rules.paths.get(route.host)!.push(route);
-  }
+  for (const route of [...served.routes, ...hostless]) addRoute(rules, route.host || hostlessKey(ingress), route);
 }
 
-/** Rules without a host belong to their Ingress, and to a canary that has the same path. */
-export const hostlessRoutes = ({ paths }: Rules, site: Site): Route[] =>
-  (paths.get('') ?? []).filter((route) => route.ingress === site.ingress || site.hostless?.has(route));
+export const hostlessRoutes = (rules: Rules, { listener, ingress }: Site): HostRoutes | undefined =>
+  listener ? listener.paths.get('') : rules.paths.get(hostlessKey(ingress));
 
-const literalOf = ({ path, type }: Route): string => (type === 'Exact' ? path : trimRight(path, '/'));
-
-function literalCaptures(route: Route, requested: string): [] | undefined {
-  const path = literalOf(route);
-  return requested === path || (route.type !== 'Exact' && requested.startsWith(`${path}/`)) ? [] : undefined;
+/** Among equals, an Ingress wins on its own name. HTTPRoutes go by age on all names. */
+function ownership({ ingress, http }: Route, site: Site): number {
+  if (http !== undefined) return site.ingress.includes('/') ? 1 : -1;
+  return ingress === site.ingress ? 2 : 0;
 }
 
-/** The longest path wins, then an exact one, then that of the site's own Ingress. */
-function bestMatch(routes: readonly Route[], { ingress }: Site, requested: string): Match | undefined {
-  const usesRegex = routes.some((route) => route.usesRegex);
-  let [best, bestRank] = [undefined as Match | undefined, -1];
-  for (const route of routes) {
-    spend(COMPARE_STEPS + (route.path.length >> 3));
-    const { length } = usesRegex ? route.path : literalOf(route);
-    const rank = 4 * length + 2 * Number(route.type === 'Exact') + Number(route.ingress === ingress);
-    if (rank <= bestRank) continue;
-    const captures = usesRegex ? capturesOf(route.path, requested) : literalCaptures(route, requested);
-    if (captures !== undefined) [best, bestRank] = [{ route, captures }, rank];
-  }
+/** `isDeep`: the hosts are wildcards that stand for several labels, which those of Ingresses do not. */
+function bestMatch(hosts: HostRoutes[], site: Site, path: string, values: Values, isDeep = false): Match | undefined {
+  const usesRegex = hosts.some((host) => host.usesRegex);
+  let [best, bestRank] = [undefined as Match | undefined, [-1]];
+  for (const [i, { routes, index }] of hosts.entries())
+    for (const position of index.candidates(path, usesRegex, values)) {
+      const route = routes[position]!;
+      spend(COMPARE_STEPS + (route.path.length >> 3));
+      const rank = [...rankOf(route, usesRegex), ownership(route, site), -i, -position];
+      if ((isDeep && route.http === undefined) || !outranks(rank, bestRank)) continue;
+      const captures = pathCaptures(route, usesRegex, path);
+      if (captures !== undefined && meetsConditions(route, values)) [best, bestRank] = [{ route, captures }, rank];
+    }
   return best;
 }
 
 /**
- * Charts split one host's paths over several Ingresses, so those of a namespace are merged by host.
- * `path`: as `Target.matched`. `hostname`: the generated name, which rules may have too.
+ * Charts split one host's paths over several objects, so those of a scope are merged by host. The most specific host with
+ * a match wins. `path`: as `Target.matched`. `hostname`: the generated name, which rules may have too.
  */
-export function routeFor(rules: Rules, site: Site, path: string, hostname = site.host): Match | undefined {
-  const { paths } = rules;
-  const named = [...new Set([site.host, hostname])].flatMap((host) => (host ? (paths.get(host) ?? []) : []));
-  const wildcard = site.host ? (paths.get(wildcardOf(site.host)) ?? []) : [];
-  const anyHost = hostlessRoutes(rules, site);
-  const match = bestMatch(named, site, path) ?? bestMatch(wildcard, site, path) ?? bestMatch(anyHost, site, path);
+export function routeFor(
+  rules: Rules,
+  site: Site,
+  path: string,
+  hostname = site.host,
+  values: Values = NO_VALUES,
+): Match | undefined {
+  const { paths } = site.listener ?? rules;
+  const named = [...new Set([site.host, hostname])].flatMap((host) => (host && paths.get(host)) || []);
+  let match = bestMatch(named, site, path, values);
+  for (const [i, wildcard] of wildcardsOf(site.host).entries())
+    match ??= bestMatch([paths.get(wildcard) ?? []].flat(), site, path, values, i > 0);
+  match ??= bestMatch([hostlessRoutes(rules, site) ?? []].flat(), site, path, values);
   return match ?? (site.defaultRoute && { route: site.defaultRoute, captures: [] });
 }
 
 /** Why a public cluster does not serve a request, as the end of a sentence. The arguments are those of {@link routeFor}. */
 export function protectionOf(
-  { guards }: Rules,
+  rules: Rules,
   site: Site,
   path: string,
   match: Match | undefined,
   hostname = site.host,
+  values: Values = NO_VALUES,
 ): string | undefined {
+  const { guards } = site.listener ?? rules;
   const own = site.protection ?? match?.route.protection;
-  const protection = own ?? (match && guardOf(guards, [site.host, hostname], path, match.route)?.protection);
+  const protection = own ?? (match && guardOf(guards, [site.host, hostname], path, match.route, values)?.protection);
   if (protection !== undefined) return `the ${protection} restricts access or may do so, and is not enforced here`;
   if (match === undefined || !isOrphan(guards, match.route)) return undefined;
   return `it is a ${match.route.role}, and the Ingress whose protections it would get is not in its namespace`;
 }
 
+/** As {@link protectionOf}, for what no cluster serves: a request that is meant for a rule which cannot be honored. */
+export function refusalOf(...request: Required<Parameters<typeof protectionOf>>): string | undefined {
+  const [rules, site, path, match, hostname, values] = request;
+  const { guards } = site.listener ?? rules;
+  const own = site.refusal ?? match?.route.http?.rule.refusal;
+  return own ?? (match && guardOf(guards, [site.host, hostname], path, match.route, values, true)?.protection);
+}
+
 function entryPathAmong(routes: readonly Route[]): string | undefined {
-  const serves = (route: Route, path: string): boolean =>
-    (route.usesRegex ? capturesOf(route.path, path) : literalCaptures(route, path)) !== undefined;
+  const serves = (route: Route, path: string): boolean => pathCaptures(route, route.usesRegex, path) !== undefined;
   if (routes.some((route) => route.options.appRoot !== undefined || serves(route, '/'))) return '/';
-  const examples = routes.map((route) => ({ route, path: route.usesRegex ? exampleOf(route.path) : route.path }));
-  return examples
+  return routes
+    .map((route) => ({ route, path: examplePathOf(route) }))
     .sort((a, b) => a.path.length - b.path.length)
     .find(({ route, path }) => path.startsWith('/') && serves(route, path))?.path;
 }
 
 /** Where a visitor of each host should begin: the root, or else the shortest path that is served. Escaped. */
-export function entryPathsOf({ routes, defaultRoute }: Plan): (host: string) => string {
+export function entryPathsOf({ routes, defaultRoute }: Pick<Plan, 'routes' | 'defaultRoute'>): (host: string) => string {
   const paths = new Map<string, string | undefined>();
   const findAll = (): void => {
     for (const [host, own] of Map.groupBy(routes, (route) => route.host)) paths.set(host, entryPathAmong(own));

@@ -332,9 +332,11 @@ test('each host, path, protection and endpoint counts as work', () => {
   };
   const hundred = Array.from({ length: 100 }, (_, i) => `${i}`);
   add('open', { 'nginx.ingress.kubernetes.io/affinity': 'cookie' }, [rule('a', '/')]);
-  add('locked', { 'konghq.com/plugins': 'auth' }, [rule('a', ...hundred.map((one) => `/${one}`))]);
+  add('locked', { 'konghq.com/plugins': 'auth' }, [rule('a', '/api', '/api/v1')]);
+  add('deeper', {}, [rule('a', '/api/v1/docs')]);
   const site = [...rules.sites.values()][0]!;
-  const match = routeFor(rules, site, '/')!;
+  const [match, path] = [routeFor(rules, site, '/')!, '/api/v1/docs'];
+  const deeper = routeFor(rules, site, path);
   const endpoints = hundred.map((name) => ({ targetRef: { kind: 'Pod', namespace: 'default', name } }));
   const [metadata, ports] = [{ namespace: 'default', name: 'web' }, [{ port: 80 }]];
   const services = new Map([
@@ -346,10 +348,10 @@ test('each host, path, protection and endpoint counts as work', () => {
       {},
       hundred.map((host) => rule(host)),
     ),
-    stepsOf(() => routeFor(rules, site, '/')),
-    stepsOf(() => protectionOf(rules, site, '/', match)),
+    stepsOf(() => routeFor(rules, site, path)),
+    stepsOf(() => protectionOf(rules, site, path, deeper)),
     stepsOf(() => affinityOf(match.route, services, { host: 'a', target: parseTarget('https://a/'), headers: {} })),
-  ]).toEqual([400_000, 1_010, 5_000, 5_000]);
+  ]).toEqual([400_000, 42, 109, 5_000]);
 });
 
 test('the routes keep 256 ports of a pod on the host network', () => {
