@@ -26,6 +26,7 @@ const WORKLOADS = {
   '--nodes': 'nodes that run real containers',
   '--simulated-nodes': 'nodes whose pods are Ready, but never run',
   '--ingress': 'serve Ingresses; private needs a link',
+  '--gateway-api': 'create the CRDs for HTTPRoutes',
 };
 
 const API = {

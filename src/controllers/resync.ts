@@ -3,6 +3,7 @@
  * settings changed, gets the work of every existing object as if that were new.
  */
 
+import { installDefinitions } from '../apiserver/bootstrap/gateway-install.ts';
 import { isSynced, markerOperation, parseMarker, type Synced, syncedFor } from '../apiserver/bootstrap/marker.ts';
 import { startupWork } from '../apiserver/config/active-loops.ts';
 import { MARKER } from '../apiserver/config/bootstrap-marker.ts';
@@ -68,6 +69,7 @@ export async function resync(cluster: ControllerClient): Promise<Outcome> {
   else await findStoppedNodes(cluster);
   if (outcome !== 'done') return outcome;
   await cluster.enqueue(startupWork(config));
+  await installDefinitions(config, keyspace, cluster.connection.now());
   if (isSynced(before, config)) return 'done';
   if (before?.ingress !== undefined && now.ingress === undefined) await cluster.enqueue([controllerWork('ingress')]);
   if (before?.workloads !== undefined && now.workloads === undefined) await cluster.connection.reportFailing('');

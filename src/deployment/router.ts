@@ -37,6 +37,7 @@ import { logPlatformError } from '../protocol/platform-errors.ts';
 import { StorageLostError } from '../protocol/storage/keyspace.ts';
 import { consoleRedirect } from './browser.ts';
 import type { ClientCall } from './call.ts';
+import { installConfiguredDefinitions } from './default-definitions.ts';
 import { applyConfiguredVersion, reportVersion } from './default-version.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
@@ -245,6 +246,7 @@ export class Router {
       if (releaseOf(stored) !== DEFAULT_RELEASE) reportVersion(this.deployment);
     } else {
       await applyConfiguredVersion(this.deployment);
+      await installConfiguredDefinitions(tenant, this.#defaultSource === undefined && source.restartsWithIsolate);
       // 0.3.0 purged shards without telling the folder.
       this.deployment.keep(
         this.deployment.updateFolder().catch((error: unknown) => logPlatformError('updating cluster.json', error)),

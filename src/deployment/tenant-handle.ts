@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { installDefinitionsIfRoom } from '../apiserver/bootstrap/gateway-install.ts';
 import { isBootstrapped } from '../apiserver/bootstrap/index.ts';
 import { gateFields } from '../apiserver/config/fields/gates.ts';
 import type { Config } from '../apiserver/config/index.ts';
@@ -235,13 +236,16 @@ export class TenantHandle implements Tenant {
       } else if (rebuild === undefined && Date.now() < (changed.fence?.until ?? 0)) stored.fence = changed.fence;
       const operations = await this.#operations(stored, state !== undefined && stored.state === undefined);
       if (dryRun) return stored;
-      if (existing ? needsResync(existing.stored, stored) : stored.nodeAgents || versionChange)
-        operations.push(resyncOperation());
+      const restarts = existing !== undefined && needsResync(existing.stored, stored);
+      if (existing ? restarts : stored.nodeAgents || versionChange) operations.push(resyncOperation());
       if (versionChange !== undefined) operations.push((await versions()).leftoversMarker(versionChange));
       if (existing === undefined) await this.#creation.record();
       if (!(await this.#replace(existing, [...operations, ...alongside]))) continue;
       this.#noteMap(stored);
       if (versionChange !== undefined) yield* this.#removeLeftovers(versionChange);
+      // The resync does this too, but only after the caller has reported that the settings are in force.
+      if (restarts && this.source.given(stored).gatewayApi)
+        await installDefinitionsIfRoom(await this.#runtime().configOf(stored), this.keyspace(), new Date());
       return stored;
     }
     throw tooManyRequests('the settings keep changing, please try again', 1);

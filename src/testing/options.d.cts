@@ -297,6 +297,8 @@ export interface ClusterOptions {
   offline?: boolean | undefined;
   /** serve Ingresses of class gunwale: private needs a link, public is open to everyone (off) */
   ingress?: string | undefined;
+  /** create the missing CRDs of Gateway API v1.6.1: GatewayClass, Gateway, HTTPRoute and ReferenceGrant; serving routes also takes --ingress (false) */
+  gatewayApi?: boolean | undefined;
   /** with --workload-controllers: how long a node may be silent before it becomes Unknown (50s) */
   nodeMonitorGracePeriod?: string | undefined;
   /** with --workload-controllers: how many finished pods are kept; 0 or less keeps all (12500) */

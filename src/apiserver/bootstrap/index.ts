@@ -6,6 +6,7 @@ import { startupWork } from '../config/active-loops.ts';
 import { MARKER } from '../config/bootstrap-marker.ts';
 import type { Config } from '../config/index.ts';
 import { portRecord } from '../registry/services/allocation.ts';
+import { missingDefinitions } from './gateway-install.ts';
 import { markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
 import { type BootstrapInput, bootstrapObjects } from './objects.ts';
 import { createdFrom, identityOf, keyOfEntry, putObject } from './records.ts';
@@ -38,7 +39,12 @@ export async function bootstrap(
     // A new tenant without a marker is empty. If it is not, a condition fails and the next attempt reads.
     const assumeEmpty = withLoopResults && marker === undefined && attempt === 0;
     const records = assumeEmpty ? [] : (await keyspace.get(keys, { type: 'linearizable' })).records;
-    const result = await keyspace.propose(missingObjects({ config, now, withLoopResults }, entries, marker, records));
+    const own = missingObjects({ config, now, withLoopResults }, entries, marker, records);
+    const definitions = await missingDefinitions(config, assumeEmpty ? undefined : keyspace, now);
+    const result = await keyspace.propose({
+      conditions: [...own.conditions, ...definitions.conditions],
+      operations: [...own.operations, ...definitions.operations],
+    });
     if (result.ok) return;
   }
   throw new Error('bootstrap: another writer keeps winning');
@@ -48,7 +54,8 @@ export async function bootstrap(
 export async function firstObjects(config: Config, tenant: TenantUid, now: Date): Promise<Operation[]> {
   const input = { config, now, withLoopResults: true };
   const entries = bootstrapObjects({ ...input, identity: await identityOf(tenant) });
-  return missingObjects(input, entries, undefined, []).operations;
+  const definitions = await missingDefinitions(config, undefined, now);
+  return [...missingObjects(input, entries, undefined, []).operations, ...definitions.operations];
 }
 
 function missingObjects(

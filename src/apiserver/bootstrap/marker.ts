@@ -26,6 +26,7 @@ export interface Synced {
   workloads?: string;
   /** Absent while `ingress` is off. */
   ingress?: string;
+  gatewayApi?: true;
 }
 
 interface Marker {
@@ -35,11 +36,12 @@ interface Marker {
 }
 
 /**
- * Gated loops are stored beside `synced`. A release that does not know them compares all of `synced` with its own, so
- * two releases would keep rewriting the marker.
+ * Gated loops and `gatewayApi` are stored beside `synced`. A release that does not know them compares all of `synced`
+ * with its own, so two releases would keep rewriting the marker.
  */
 interface StoredMarker extends Marker {
   gatedLoops?: LoopName[];
+  gatewayApi?: true;
 }
 
 export function syncedFor(config: Config): Synced {
@@ -69,6 +71,7 @@ export function syncedFor(config: Config): Synced {
       ),
     }),
     ...(config.ingress !== 'off' && { ingress: digest(servedDomain(config)) }),
+    ...(config.gatewayApi && { gatewayApi: true }),
   };
 }
 
@@ -77,16 +80,17 @@ export const isSynced = (synced: Synced | undefined, config: Config): boolean =>
 
 export function parseMarker(record: StoredRecord | undefined): Marker | undefined {
   if (record === undefined) return undefined;
-  const { version, synced, gatedLoops = [] } = parseJsonBytes<StoredMarker>(record.value);
-  return { version, ...(synced && { synced: { ...synced, loops: [...synced.loops, ...gatedLoops] } }) };
+  const { version, synced, gatedLoops = [], gatewayApi } = parseJsonBytes<StoredMarker>(record.value);
+  if (synced === undefined) return { version };
+  return { version, synced: { ...synced, loops: [...synced.loops, ...gatedLoops], ...(gatewayApi && { gatewayApi }) } };
 }
 
 export function markerOperation(synced: Synced | undefined): Operation {
   const { loops = [], gatedLoops } = Object.groupBy(synced?.loops ?? [], (loop) =>
     isGatedLoop(loop) ? 'gatedLoops' : 'loops',
   );
-  const stored = { version: VERSION, synced: synced && { ...synced, loops }, gatedLoops };
-  const value = jsonBytes(stored);
+  const known = synced && { ...synced, loops, gatewayApi: undefined };
+  const value = jsonBytes({ version: VERSION, synced: known, gatedLoops, gatewayApi: synced?.gatewayApi });
   return { type: 'put', key: MARKER, value, meta: PLAIN_META };
 }
 

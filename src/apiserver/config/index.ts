@@ -95,6 +95,8 @@ const fields = v.object({
   offline: v.optional(v.boolean(), false),
   /** Who may open the Ingresses of class `gunwale`: nobody, the holders of a link, or everyone. */
   ingress: v.optional(v.picklist(INGRESS_MODES), 'off'),
+  /** Whether a start or a change of settings creates the missing CRDs of Gateway API. */
+  gatewayApi: v.optional(v.boolean(), false),
   /** Where Services are reached that webhooks name, by `namespace/name` or `namespace/name:port`: `host:port`. */
   serviceRoutes: v.optional(v.record(v.string(), v.string()), {}),
   /**

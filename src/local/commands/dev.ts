@@ -49,7 +49,7 @@ export async function dev(args: string[]): Promise<number> {
     token,
     rootKey,
     variables: lines,
-  } = await developmentCluster(options, record, isDryRun ? { controlLoops: 'none' } : {});
+  } = await developmentCluster(options, record, isDryRun ? { controlLoops: 'none', gatewayApi: false } : {});
   const variables = join(options.data, 'variables.env');
   const egressKey = randomBytes(32).toString('hex');
   const url = localUrl(options.bindAddress, options.port + 1);

@@ -1,6 +1,7 @@
 import { DEFAULT_SERVICE_RANGE } from '../../apiserver/config/fields/network.ts';
 import { maskSizeError, normalizeClusterCidr, podRanges } from '../../apiserver/config/fields/pod-ranges.ts';
 import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
+import { GATEWAY_API_RELEASE } from '../../machinery/meta/gateway.ts';
 import { INGRESS_MODES } from '../../machinery/meta/ingress.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle } from './group.ts';
@@ -85,6 +86,11 @@ export const workloadFlags: readonly FlagGroup[] = [
     type: oneOf(...INGRESS_MODES),
     default: 'off',
     help: 'serve Ingresses of class gunwale: private needs a link, public is open to everyone',
+  }),
+  setting('gateway-api', 'gatewayApi', {
+    type: bool,
+    default: 'false',
+    help: `create the missing CRDs of Gateway API ${GATEWAY_API_RELEASE}: GatewayClass, Gateway, HTTPRoute and ReferenceGrant; serving routes also takes --ingress`,
   }),
   setting('node-monitor-grace-period', 'nodeMonitorGracePeriodSeconds', {
     type: converted(positiveDuration, (ms) => Math.ceil(ms / 1000)),

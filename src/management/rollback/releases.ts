@@ -233,7 +233,12 @@ const withoutQuotaFields =
 
 /** Newest first. The checks of a row also hold for the rows below it. */
 export const EARLIER_RELEASES: readonly EarlierRelease[] = [
-  { version: '0.4.0', deployment: [], cluster: [noUnapprovedNodes, noHostedNodes, noEvents], quota: [] },
+  {
+    version: '0.4.0',
+    deployment: [],
+    cluster: [noUnapprovedNodes, noHostedNodes, noEvents, withoutSettings(['gatewayApi'])],
+    quota: [],
+  },
   {
     version: '0.3.0',
     deployment: [],

@@ -51,6 +51,7 @@ const INHERITED: readonly (keyof Config)[] = [
   'serviceAccountExtendTokens',
   ...(Object.keys(workloadFields) as (keyof Config)[]),
   'offline',
+  'gatewayApi',
   'admissionPlugins',
   'admission',
   'authorization',

@@ -1,5 +1,6 @@
 /** Creates a cluster's tenant. */
 
+import { installDefinitions } from '../../../apiserver/bootstrap/gateway-install.ts';
 import { bootstrap, firstObjects } from '../../../apiserver/bootstrap/index.ts';
 import type { ClusterObject } from '../../../apiserver/tenants/cluster-resource.ts';
 import { type StoredSettings, withState } from '../../../apiserver/tenants/settings.ts';
@@ -108,9 +109,10 @@ async function complete(managed: ClusterRun): Promise<StepResult> {
   if (shards.pending !== undefined) return shards;
   const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
   if (copy.pending !== undefined) return copy;
-  await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {
-    withLoopResults: true,
-  });
+  const config = await tenant.config();
+  await bootstrap(config, tenant.ref.uid, tenant.keyspace(), deployment.now(), { withLoopResults: true });
+  // A clone counts as bootstrapped, and so does a cluster whose spec has changed since its first batch.
+  await installDefinitions(config, tenant.keyspace(), deployment.now());
   const serving = await tenant.updateSettings((current) => withState(current, undefined));
   return { status: settingsStatus(tenant, serving) };
 }
