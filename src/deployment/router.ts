@@ -70,6 +70,8 @@ export class Router {
   readonly deployment: IsolateDeployment;
   /** The source that `default` has been created for, or brought in line with. */
   #defaultSource: TenantSource | undefined;
+  /** The source with which `default` was last made ready for its clients. */
+  #servedSource: TenantSource | undefined;
   #systemCreated = false;
 
   constructor(deployment: IsolateDeployment) {
@@ -215,8 +217,8 @@ export class Router {
   #serveDefault(request: ReplayableRequest): Promise<Response> {
     const runtime = this.deployment.defaultRuntime;
     const serve = (access: ClientCall['access']): Promise<Response> => this.#serveClient(runtime, { access, request });
-    if (runtime.source.needsRecord || this.#defaultSource === runtime.source) return serve('client');
-    return this.#createDefault().then(
+    if (runtime.source.needsRecord || this.#servedSource === runtime.source) return serve('client');
+    return this.#prepareDefault().then(
       () => serve('client'),
       (error: Error) => {
         if (error instanceof StorageLostError) this.deployment.repairs.checkStorage(runtime);
@@ -226,6 +228,15 @@ export class Router {
         return serve('unbootstrapped');
       },
     );
+  }
+
+  /** The check of a version only calls {@link #createDefault}, so a dry run creates no CRDs. */
+  async #prepareDefault(): Promise<void> {
+    const { ref, source } = this.deployment.defaultRuntime;
+    if (this.#defaultSource !== source) await this.#createDefault();
+    const restarted = this.#servedSource === undefined && source.restartsWithIsolate;
+    await installConfiguredDefinitions(this.deployment.open(ref), restarted);
+    this.#servedSource = source;
   }
 
   /** A cluster that needs no settings record is created by its first request. */
@@ -246,7 +257,6 @@ export class Router {
       if (releaseOf(stored) !== DEFAULT_RELEASE) reportVersion(this.deployment);
     } else {
       await applyConfiguredVersion(this.deployment);
-      await installConfiguredDefinitions(tenant, this.#defaultSource === undefined && source.restartsWithIsolate);
       // 0.3.0 purged shards without telling the folder.
       this.deployment.keep(
         this.deployment.updateFolder().catch((error: unknown) => logPlatformError('updating cluster.json', error)),

@@ -6,7 +6,7 @@ import { SETTING_NAMES } from '../../src/apiserver/config/index.ts';
 import { Api, type Tree, until } from '../e2e/api.ts';
 import { gunwale } from '../e2e/cli/run.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, releaseFolder } from '../support/release.ts';
 import { ClusterApi, command, crash, create } from './support.ts';
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
@@ -113,8 +113,9 @@ describe('a new folder with shards', () => {
 });
 
 test.each([
-  ['0.3.0', PREVIOUS, ['simulatedMetrics']],
-  ['0.2.0', OLD, ['ingress', 'simulatedMetrics', 'strictSimulation']],
+  ['0.4.0', releaseFolder(RELEASE_0_4_0), ['gatewayApi']],
+  ['0.3.0', PREVIOUS, ['gatewayApi', 'simulatedMetrics']],
+  ['0.2.0', OLD, ['gatewayApi', 'ingress', 'simulatedMetrics', 'strictSimulation']],
 ])('%s lacks only the settings that the check looks for', async (_, root, expected) => {
   const { SETTING_NAMES: known } = await import(join(root, 'src/apiserver/config/index.ts'));
   expect(SETTING_NAMES.filter((name) => !known.includes(name)).sort()).toEqual(expected);

@@ -20,7 +20,7 @@ import { keyOf } from '../resources/keys.ts';
 import { kindTypeOf } from '../resources/managers.ts';
 import { recordMeta, workOfPut } from '../resources/meta.ts';
 import { workloadWork } from '../resources/workload-triggers/index.ts';
-import { gatewayDefinitions } from './gateway-definitions.ts';
+import { GATEWAY_DEFINITIONS, gatewayDefinitions } from './gateway-definitions.ts';
 
 const ATTEMPTS = 20;
 const GROUP_VERSION = 'apiextensions.k8s.io/v1';
@@ -31,8 +31,8 @@ const row = () => builtinRow(GROUP_VERSION, 'customresourcedefinitions');
 const keyOfDefinition = ({ metadata }: KubeObject): string => keyOf(row(), '', metadata.name!);
 
 /**
- * The definition as the API would store it, except that only its status has a manager. A server-side apply of another
- * copy then meets no conflict, as it would if there were no manager at all.
+ * The definition as the API would store it, except that only its status has a manager, so that a server-side apply of
+ * another copy meets no conflict. Without any manager, every field would belong to `before-first-apply`.
  */
 function established(sent: KubeObject, others: readonly KubeObject[], now: Date): KubeObject {
   const spec = mapOf(sent.spec);
@@ -41,7 +41,7 @@ function established(sent: KubeObject, others: readonly KubeObject[], now: Date)
     ...sent,
     metadata: { ...sent.metadata, uid: crypto.randomUUID(), generation: 1, creationTimestamp: formatTime(now) },
     spec: { ...spec, conversion: { strategy: 'None' } },
-    status: { acceptedNames: { plural: '', kind: '' }, storedVersions },
+    status: { conditions: [], acceptedNames: { plural: '', kind: '' }, storedVersions },
   };
   const object = { ...created, status: establish(created, others, formatTime(now))! };
   const writer = { manager: 'kube-apiserver', subresource: 'status', now };
@@ -74,10 +74,11 @@ async function holdersOfNames(keyspace: Keyspace, names: string[]): Promise<Kube
 
 /** The batch that creates what is missing. Without a keyspace, the cluster is taken to be empty. */
 export async function missingDefinitions(config: Config, keyspace: Keyspace | undefined, now: Date): Promise<Batch> {
-  if (!config.gatewayApi) return { conditions: [], operations: [] };
-  const names = keyspace ? await namesInGroup(keyspace) : [];
+  const names = config.gatewayApi && keyspace ? await namesInGroup(keyspace) : [];
+  if (!config.gatewayApi || GATEWAY_DEFINITIONS.every((name) => names.includes(name)))
+    return { conditions: [], operations: [] };
   const missing = (await gatewayDefinitions()).filter(({ metadata }) => !names.includes(metadata.name!));
-  const others = keyspace && missing.length > 0 && names.length > 0 ? await holdersOfNames(keyspace, names) : [];
+  const others = keyspace && names.length > 0 ? await holdersOfNames(keyspace, names) : [];
   return {
     conditions: missing.map((definition) => ({ type: 'absent', key: keyOfDefinition(definition) })),
     operations: missing.map((definition) => put(established(definition, others, now), config, now)),

@@ -1,12 +1,16 @@
 /** Finds out whether a rebuild would destroy anything. */
 
+import { GATEWAY_DEFINITIONS } from '../../apiserver/bootstrap/gateway-definitions.ts';
 import { bootstrapObjects } from '../../apiserver/bootstrap/objects.ts';
 import { identityOf, keyOfEntry } from '../../apiserver/bootstrap/records.ts';
+import type { Config } from '../../apiserver/config/index.ts';
 import { BUILT_IN_CLUSTERS, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
 import { shardsOf } from '../../apiserver/tenants/settings-source.ts';
 import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { ShardDeletedError } from '../../keyspace/routing/tombstone.ts';
 import { prefixesOf } from '../../keyspace/shared/shards.ts';
+import { GATEWAY_CLASS, GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
+import { INGRESS_CLASS } from '../../machinery/meta/ingress.ts';
 import {
   isTotalLoss,
   REGISTRY_PREFIX,
@@ -24,6 +28,19 @@ const API_GROUPS = ['apiextensions.k8s.io', 'apiregistration.k8s.io'];
 /** What the server adds to a new cluster by itself, beside the bootstrap objects. */
 const INCIDENTAL = ['events', 'leases', 'ipaddresses'];
 const SIMULATED = ['minions', 'csinodes', 'storageclasses'];
+const CLASS_KEYS = [
+  `/registry/ingressclasses/${INGRESS_CLASS}`,
+  `/registry/${GATEWAY_GROUP}/gatewayclasses/${GATEWAY_CLASS}`,
+];
+const GATEWAY_API_KEYS = [
+  ...GATEWAY_DEFINITIONS.map((name) => `/registry/apiextensions.k8s.io/customresourcedefinitions/${name}`),
+  ...['v1', 'v1beta1'].map((version) => `/registry/apiregistration.k8s.io/apiservices/${version}.${GATEWAY_GROUP}`),
+];
+
+const keysOfSettings = ({ ingress, gatewayApi }: Config): string[] => [
+  ...(ingress === 'off' ? [] : CLASS_KEYS),
+  ...(gatewayApi ? GATEWAY_API_KEYS : []),
+];
 
 export interface MissingStorage {
   includesMain: boolean;
@@ -81,7 +98,7 @@ export async function firstUserObject(tenant: Tenant): Promise<string | undefine
     identity: await identityOf(tenant.ref.uid),
     withLoopResults: true,
   });
-  const own = new Set([...objects.map(keyOfEntry), ...BUILT_IN_CLUSTERS.map(clusterKey)]);
+  const own = new Set([...objects.map(keyOfEntry), ...BUILT_IN_CLUSTERS.map(clusterKey), ...keysOfSettings(config)]);
   const resources = [...INCIDENTAL, ...(config.simulatedNodes > 0 ? SIMULATED : [])];
   const isOwn = (key: string): boolean =>
     own.has(key) ||

@@ -2,11 +2,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parse } from 'yaml';
+import { GATEWAY_DEFINITIONS } from '../../../src/apiserver/bootstrap/gateway-definitions.ts';
 import { BUNDLE_VERSION, GATEWAY_API_RELEASE, GATEWAY_GROUP } from '../../../src/machinery/meta/gateway.ts';
 import { format } from '../format.ts';
 import { isObject, type JsonObject, mapValues } from '../json.ts';
-
-const RESOURCES = ['gatewayclasses', 'gateways', 'httproutes', 'referencegrants'];
 
 interface Definition {
   metadata: { name: string; annotations: Record<string, string> };
@@ -36,6 +35,8 @@ function entryOf(path: string): object {
 /** `gateway-api.json`, from the standard channel in a checkout of Gateway API. */
 export function gatewayTable(checkout: string): string {
   const source = `The standard CRDs of github.com/kubernetes-sigs/gateway-api ${GATEWAY_API_RELEASE}, without descriptions. Copyright The Kubernetes Authors, licensed under Apache-2.0.`;
-  const paths = RESOURCES.map((name) => join(checkout, `config/crd/standard/${GATEWAY_GROUP}_${name}.yaml`));
+  const paths = GATEWAY_DEFINITIONS.map((name) =>
+    join(checkout, `config/crd/standard/${GATEWAY_GROUP}_${name.split('.')[0]}.yaml`),
+  );
   return format({ source, definitions: paths.map(entryOf) }, 9);
 }

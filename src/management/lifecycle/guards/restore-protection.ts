@@ -1,5 +1,6 @@
 /** `spec.deletionProtection` against a restore. */
 
+import { GATEWAY_DEFINITIONS } from '../../../apiserver/bootstrap/gateway-definitions.ts';
 import { isBuiltIn, isDeletionProtected, protectionRemedy } from '../../../apiserver/tenants/cluster-resource.ts';
 import type { Tenant } from '../../../apiserver/tenants/tenant.ts';
 import { recordsOf } from '../../../keyspace/shared/pages.ts';
@@ -23,6 +24,7 @@ function isServers(object: KubeObject): boolean {
   const { kind, metadata } = object;
   const entries = (metadata.managedFields ?? []).filter(({ subresource }) => subresource !== 'status');
   if (kind === 'Event' || (kind === 'Node' && isSimulated(object))) return true;
+  if (entries.length === 0 && kind === 'CustomResourceDefinition') return GATEWAY_DEFINITIONS.includes(metadata.name!);
   if (entries.length === 0) return kind === 'ServiceAccount' && metadata.name === 'default';
   return entries.every(({ manager }) => BUILT_IN_MANAGERS.has(manager));
 }

@@ -74,6 +74,13 @@ export const guards: Guard[] = [
     test: `${ROLLBACK} > each release names what it cannot read or does not honor`,
   },
   {
+    guard: 'unknown settings prevent a rollback to 0.4.0',
+    file: 'src/management/rollback/releases.ts',
+    find: "['gatewayApi']",
+    replace: '[]',
+    test: `${ROLLBACK} > each release names what it cannot read or does not honor`,
+  },
+  {
     guard: 'unknown settings prevent a rollback to 0.3.0',
     file: 'src/management/rollback/releases.ts',
     find: "['simulatedMetrics']",

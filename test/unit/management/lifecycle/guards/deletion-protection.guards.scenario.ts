@@ -217,6 +217,7 @@ describe('with control loops', () => {
     {},
     { settings: { simulatedNodes: 3, ingress: 'private' }, shards: ['events', 'leases'] },
     { version: '1.37', settings: { simulatedNodes: 1 } },
+    { settings: { gatewayApi: true, ingress: 'private' } },
   ])("a cluster with %j counts as new after its controllers' work", async (spec) => {
     const loops = await host.create('a', { deletionProtection: true, ...spec });
     expect(await loops.count('/api/v1/nodes')).toBe(spec.settings?.simulatedNodes ?? 0);

@@ -95,6 +95,18 @@ describe('deletion protection', () => {
     expect(await rejection({ isClone: true })).toContain(REFUSAL);
   });
 
+  test('takes the CRDs of gatewayApi for unused, and no other CRD without a manager', async () => {
+    const tenant = await d.provision('a', { ...PROTECTED, settings: { gatewayApi: true } });
+    const managed = { deployment: m.deployment, cluster: await d.read('a'), tenant };
+    expect(await restoreRejection(managed, { isClone: true } as never)).toBeUndefined();
+    const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+    const versions = [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object' } } }];
+    const spec = { group: 'a.test', scope: 'Cluster', names: { plural: 'things', kind: 'Thing' }, versions };
+    await d.allowed(d.inside('a', 'POST', path, { metadata: { name: 'things.a.test' }, spec }));
+    await d.allowed(d.inside('a', 'PATCH', `${path}/things.a.test`, { metadata: { managedFields: [{}] } }));
+    expect(await restoreRejection(managed, { isClone: true } as never)).toContain(REFUSAL);
+  });
+
   test('refuses the first snapshot of a built-in cluster', async () => {
     await d.allowed(d.patch('default', PROTECTED, operator));
     const managed = { deployment: m.deployment, cluster: await d.read('default'), tenant: await d.tenant('live') };
