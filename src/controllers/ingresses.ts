@@ -1,7 +1,7 @@
 /**
  * Publishes the host names and the problems of the Ingresses that the edge serves. Routing does not depend on it. Items are
  * `NAMESPACE/NAME`, `NAMESPACE/` after a change of a Service, `NAMESPACE/*` for the problems between Ingresses, or empty for
- * the class and all Ingresses.
+ * the class and all Ingresses. It passes on those of `workload-triggers/gateways.ts`.
  */
 
 import { builtinRow, namedAs } from '../apiserver/admission/lookup.ts';
@@ -11,6 +11,7 @@ import { isServed } from '../apiserver/config/served-apis.ts';
 import { reviewIngress } from '../apiserver/ingress/review.ts';
 import { NamespaceReview } from '../apiserver/ingress/shared-review.ts';
 import { endpointSlicesOf } from '../apiserver/outbound/service.ts';
+import { GATEWAY_STATUS } from '../apiserver/resources/workload-triggers/gateways.ts';
 import {
   ALL_INGRESSES,
   hasEdgeNames,
@@ -19,6 +20,7 @@ import {
 } from '../apiserver/resources/workload-triggers/ingresses.ts';
 import { mapOf } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import { GATEWAY_GROUP } from '../machinery/meta/gateway.ts';
 import {
   INGRESS_CLASS,
   INGRESS_CONTROLLER,
@@ -109,7 +111,20 @@ async function reportSharedProblems(cluster: ControllerClient, namespace: string
       await warn(cluster, subject, { ...problem, component: COMPONENT, once: true });
 }
 
+/** Services and Ingresses are inputs of HTTPRoutes too, and their items serve both. */
+async function publishGatewayApi(cluster: ControllerClient, item: string): Promise<void> {
+  const [, prefix, namespace = ''] = /^([a-z-]+:|)([^/]*)(?:\/\*?)?$/.exec(item) ?? [];
+  if (prefix === undefined) return;
+  if (!(await cluster.connection.customResources()).some(({ group }) => group === GATEWAY_GROUP)) return;
+  const { followGatewayInputs, publishGatewayStatus, syncGateways } = await import('./gateways.ts');
+  if (namespace === '') return syncGateways(cluster);
+  const isLocal = prefix === GATEWAY_STATUS || item.endsWith(ALL_INGRESSES);
+  return isLocal ? publishGatewayStatus(cluster, namespace) : followGatewayInputs(cluster, namespace);
+}
+
 export async function publishIngress(cluster: ControllerClient, item: string): Promise<void> {
+  await publishGatewayApi(cluster, item);
+  if (item.includes(':')) return;
   if (item === '') return syncAll(cluster);
   if (item.endsWith('/')) return cluster.enqueueFor(ingresses, { namespace: item.slice(0, -1) }, allWorkFor);
   if (item.endsWith(`/${ALL_INGRESSES}`)) return reportSharedProblems(cluster, item.split('/')[0]!);

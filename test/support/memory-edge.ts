@@ -35,6 +35,8 @@ export interface Delivery {
   /** With the query. */
   path: string;
   headers: Record<string, string>;
+  host: string;
+  signal: AbortSignal;
   address: string;
   isStreamed: boolean;
 }
@@ -213,12 +215,21 @@ export class MemoryEdge {
   readonly #deliver = async (
     _agent: unknown,
     call: string,
-    { method, headers: sent }: RequestInit,
+    { method, headers: sent, signal }: RequestInit,
   ): Promise<Response> => {
     const { [TARGET_HEADER]: encoded, ...headers } = sent as Record<string, string>;
     const { url, dial } = decodeTarget(encoded!) as EgressTarget;
     const path = url.replace(/^https?:\/\/[^/]*/, '');
-    const delivery = { method: method!, path, headers, address: dial!.host, isStreamed: call.includes('upload') };
+    const [host, address] = [new URL(url).host, dial!.host];
+    const delivery = {
+      method: method!,
+      path,
+      headers,
+      host,
+      signal: signal!,
+      address,
+      isStreamed: call.includes('upload'),
+    };
     this.deliveries.push(delivery);
     return this.respond(delivery);
   };

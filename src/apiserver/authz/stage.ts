@@ -1,5 +1,6 @@
 import { type KeyspaceView, unauthenticatedBudget, wrap } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
+import { ROUTE_REPORT_PATH } from '../../machinery/meta/gateway.ts';
 import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, INGRESS_STATE_PATH } from '../../machinery/meta/ingress.ts';
 import { INGRESS_PROBES_PATH, WEBHOOK_PROBES_PATH, WEBHOOKS_PATH } from '../../machinery/meta/probes.ts';
 import { forbiddenPath } from '../../machinery/status/status.ts';
@@ -26,6 +27,7 @@ const AUTHORIZED_BY_HANDLER: ReadonlySet<string> = new Set([
   INGRESS_LINKS_PATH,
   INGRESS_NAMES_PATH,
   INGRESS_PROBES_PATH,
+  ROUTE_REPORT_PATH,
   WEBHOOKS_PATH,
   WEBHOOK_PROBES_PATH,
 ]);

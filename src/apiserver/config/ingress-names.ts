@@ -1,5 +1,5 @@
 /**
- * The host names of Ingresses: `NAME-HASH-CLUSTER.DOMAIN`. They follow from the cluster's uid, so nothing stores them and no
+ * The host names of Ingresses, HTTPRoutes and Gateways: `NAME-HASH-CLUSTER.DOMAIN`. They follow from the cluster's uid, so nothing stores them and no
  * other cluster can have them. Users bookmark them, so the scheme never changes.
  */
 import { createHash } from 'node:crypto';
@@ -53,9 +53,11 @@ export const namespaceHashIn = (label: string): string => label.split('-').at(-2
 export const namespaceHashOf = (uid: string, namespace: string): string => hashOf(NAMESPACE_LENGTH, uid, namespace);
 
 /** `host`: of a rule, or empty. Two hyphens in a row could make the label invalid Punycode. */
-export function labelOf(uid: string, { metadata: { namespace = '', name = '' } }: KubeObject, host: string): string {
+export function labelOf(uid: string, object: KubeObject, host: string): string {
+  const { namespace = '', name = '' } = object.metadata;
+  const kind = object.kind === 'HTTPRoute' || object.kind === 'Gateway' ? [object.kind] : [];
   const readable = trimRight(name.replace(/[.-]+/g, '-').slice(0, NAME_LENGTH), '-');
-  const hash = namespaceHashOf(uid, namespace) + hashOf(RULE_LENGTH, uid, namespace, name, host);
+  const hash = namespaceHashOf(uid, namespace) + hashOf(RULE_LENGTH, uid, namespace, name, host, ...kind);
   return `${readable}-${hash}-${clusterIdOf(uid)}`;
 }
 

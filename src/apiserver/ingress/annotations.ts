@@ -4,7 +4,15 @@ import { ownValue } from '../../util/own.ts';
 import { userRegex } from '../../util/user-regex.ts';
 import { contained, spend } from '../../util/work-meter.ts';
 import { isApplicationCookie } from './cookies.ts';
-import { addUnhonored, isForController, NGINX, SERVE_UNPROTECTED, trimmed, type Unhonored } from './protections.ts';
+import {
+  addUnhonored,
+  isForController,
+  NGINX,
+  SERVE_UNPROTECTED,
+  TRUE,
+  trimmed,
+  type Unhonored,
+} from './protections.ts';
 import { MAX_TARGET_LENGTH } from './target.ts';
 import { isKnownVariable, mostRepeatedIn, variablesIn } from './variables.ts';
 
@@ -69,8 +77,6 @@ const template =
     return start.test(value) && !/[\s\p{Cc}]/u.test(value) ? undefined : `it must be ${expected}`;
   };
 
-/** The words of Go's `strconv.ParseBool`, in any case. */
-const TRUE = /^(?:1|t|true)$/i;
 const FALSE = /^(?:0|f|false)$/i;
 const isBoolean = matching(/^(?:[01tf]|true|false)$/i, '"true" or "false"');
 const isSeconds = matching(/^\d{1,9}$/, 'a number of seconds');

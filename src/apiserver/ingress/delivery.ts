@@ -107,7 +107,9 @@ export async function deliver(
   const send = (sent: OutboundRequest, upload?: Upload): Promise<Response> =>
     throughAgent(tunnels, applicationTunnelOf(agent), sent, { ...options, application: true, upload }).catch(
       (error: unknown) => {
-        if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS) markUnreachable(agent, error.reason);
+        const isLost = error instanceof TunnelError && error.reason !== TOO_MANY_CALLS;
+        // A timeout or a visitor who has left says nothing of the node.
+        if (isLost && !request.signal?.aborted) markUnreachable(agent, error.reason);
         throw deliveryError(error, agent.name, upload?.part === 'body');
       },
     );

@@ -1,4 +1,4 @@
-/** Serves a visitor's request for one of a cluster's Ingresses. It passes none of the API's stages. See docs/ingress.md. */
+/** Serves a visitor's request for one of a cluster's Ingresses or HTTPRoutes. It passes none of the API's stages. See docs/ingress.md. */
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
@@ -13,37 +13,28 @@ import { originalUidOf } from '../config/original-uid.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Reporters } from '../metrics/reporters.ts';
 import type { Tunnels } from '../nodes/tunnel.ts';
-import { type PolicyBundle, passivePolicy, policyFor } from '../policy/bundle.ts';
+import { type PolicyBundle, passivePolicy, policyAsOf, policyFor } from '../policy/bundle.ts';
 import { dropUnacceptedEncoding } from '../proxy/headers.ts';
 import { type ClientRequest, isWebSocket } from '../request/client-request.ts';
-import { type Affinity, affinityOf } from './affinity.ts';
-import { balance } from './balancer.ts';
+import { balance, type Delivered } from './balancer.ts';
 import { Budget } from './budgets.ts';
-import { choosesCanary, viaCanary } from './canary-choice.ts';
+import { type Decision, decide, type Question } from './decision.ts';
+import { kindsOf } from './gateway/kinds.ts';
+import { httpExamplesOf } from './gateway/probes.ts';
 import { ANONYMOUS_HEADER, dropForeignCookies } from './headers.ts';
 import { openLink, requireLink, type Visit } from './links.ts';
 import { ambiguousName, overloaded, Page, unknownHost } from './page.ts';
 import { newPatternMeter } from './patterns.ts';
-import { type Route, serviceNamesOf } from './plan.ts';
+import { serviceNamesOf } from './plan.ts';
 import { podRequestOf } from './pod-request.ts';
 import { answerPreflight, markPrivate, requireWelcomeSender, revealOrigin } from './private.ts';
 import { type Example, examplesOf, probeOf } from './probes.ts';
-import { SERVE_UNPROTECTED } from './protections.ts';
 import { RateLimit } from './rate-limit.ts';
-import {
-  appRootOf,
-  destinationOf,
-  headersFor,
-  keepRedirects,
-  type Place,
-  type Redirect,
-  replacementOf,
-} from './rewrites.ts';
-import { type Found, Routes } from './routes.ts';
-import { type Match, protectionOf, routeFor } from './rules.ts';
+import { keepRedirects, type Redirect } from './rewrites.ts';
+import { type Found, type NamespaceRoutes, Routes } from './routes.ts';
 import { senderOf, withBody } from './sender.ts';
 import { answerAnonymously, WORKER_TARGET, workerScript } from './service-worker.ts';
-import { mergeSlashes, type PodRequest, type Target, unescaped } from './target.ts';
+import { withTimeout } from './timeout.ts';
 
 /** For each WebSocket the agent makes a request of the API, so they get only a part of that limit. */
 const WEBSOCKET_SHARE = 0.1;
@@ -62,23 +53,9 @@ export interface IngressDeps extends Reporters {
   keep(work: Promise<unknown>): void;
 }
 
-/** What the rules make of a request. */
-interface Decision {
-  route: Route | undefined;
-  /** The path and query for the pod, or a redirect. */
-  destination: string | Redirect;
-  headers: PodRequest['headers'];
-  affinity?: Affinity | undefined;
-  replacement?: Place['replacement'];
-}
-
-interface Admitted extends Found {
-  request: ClientRequest;
-  url: URL;
+interface Admitted extends Question {
   bundle: PolicyBundle;
   budget: Budget;
-  /** A probe says whether it is for the route's canary. */
-  toCanary?: boolean;
 }
 
 const lengthOf = (headers: Iterable<[string, string]>): number =>
@@ -89,46 +66,8 @@ const tooCostly = (): Page => new Page(503, 'The rules of this Ingress are too c
 const limitOf = (perSecond = Infinity): RateLimit | undefined =>
   perSecond === Infinity ? undefined : new RateLimit(perSecond);
 
-const redirectTo = ({ status, location }: Redirect): Response => new Response(null, { status, headers: { location } });
-
-/** Repeated slashes pass unchanged, unless merging them was what selected the route. */
-function matchFor({ routes, site }: Found, { hostname }: URL, target: Target): [Match | undefined, Target] {
-  const match = routeFor(routes, site, target.matched, hostname);
-  const isSame =
-    !target.path.includes('//') || routeFor(routes, site, unescaped(target.path), hostname)?.route === match?.route;
-  return [match, isSame ? target : { ...target, path: mergeSlashes(target.path) }];
-}
-
-function requireNoProtection(cause: string | undefined): void {
-  if (cause === undefined) return;
-  const remedy = `Make the cluster private, or annotate that Ingress with "${SERVE_UNPROTECTED}: true".`;
-  throw new Page(403, `This Ingress is not served, because ${cause}. ${remedy}`);
-}
-
-/** Undefined unless the request goes to the canary. */
-function canaryMatch({ routes, toCanary }: Admitted, match: Match | undefined, request: PodRequest): Match | undefined {
-  const canary = match && viaCanary(routes, match.route);
-  if (canary === undefined || !(toCanary ?? choosesCanary(match!.route, canary, routes.services, request)))
-    return undefined;
-  return { ...match!, route: canary.route };
-}
-
-/** Does all work that rules and annotations program, without waiting, so that one meter bounds it. */
-function decide(found: Admitted, url: URL, given: PodRequest, isPublic: boolean): Decision {
-  const { routes, site } = found;
-  const [primary, target] = matchFor(found, url, given.target);
-  const match = canaryMatch(found, primary, given) ?? primary;
-  for (const one of new Set([primary, match]))
-    if (isPublic) requireNoProtection(protectionOf(routes, site, target.matched, one, url.hostname));
-  const root = target.matched === '/' ? appRootOf(routes, site) : undefined;
-  if (root !== undefined)
-    return { route: undefined, headers: {}, destination: { status: 302, location: `https://${url.host}${root}` } };
-  if (match === undefined) throw new Page(404, 'No rule of the Ingress matches this path.');
-  const [{ route }, request] = [match, { ...given, target }];
-  const decision = { route, destination: destinationOf(match, request), replacement: replacementOf(route, request) };
-  if (typeof decision.destination !== 'string') return { ...decision, headers: {} };
-  return { ...decision, headers: headersFor(match, request), affinity: affinityOf(route, routes.services, request) };
-}
+const responseOf = ({ status, location }: Redirect): Response =>
+  new Response(null, { status, headers: location === undefined ? {} : { location } });
 
 export class IngressProxy {
   readonly #deps: IngressDeps;
@@ -141,7 +80,12 @@ export class IngressProxy {
     const { config, keep } = deps;
     this.#deps = deps;
     this.#uid = config.tenant.uid as TenantUid;
-    this.#routes = new Routes({ config, keep, keyspace: () => deps.keyspace(this.#uid).passive.records });
+    this.#routes = new Routes({
+      config,
+      keep,
+      keyspace: () => deps.keyspace(this.#uid).passive.records,
+      kinds: async (revision) => kindsOf(await policyAsOf(this.#uid, deps.keyspace(this.#uid), revision)),
+    });
     this.#requests = limitOf(config.limits?.ingressRequestsPerSecond);
     this.#webSockets = limitOf(config.limits && config.limits.requestsPerSecond * WEBSOCKET_SHARE);
   }
@@ -172,21 +116,11 @@ export class IngressProxy {
 
   /** Visits each backend of an Ingress of the edge's class. The caller's access to it takes the place of a link. */
   async probe(ingress: KubeObject, signal: AbortSignal): Promise<Probe[]> {
-    const { config, keyspace } = this.#deps;
-    const domain = servedDomain(config);
+    const { config } = this.#deps;
+    const [domain, { namespace = '', name = '' }] = [servedDomain(config), ingress.metadata];
     if (domain === undefined) return [];
-    const visit = async ({ label, toCanary }: Example, request: ClientRequest): Promise<Response> => {
-      const bundle = await policyFor(this.#uid, keyspace(this.#uid));
-      const found = await this.#routes.find(label);
-      // A rule can claim the name of an Ingress in a namespace with the same hash.
-      if (found !== undefined && found.routes.namespace !== ingress.metadata.namespace) throw ambiguousName();
-      const admitted = this.#admitted(request, new URL(request.url), bundle, found);
-      return this.#respond({ ...admitted, toCanary }, request.url.length);
-    };
     try {
-      const examples = await this.#examples(ingress, domain);
-      const probes = examples.map((one) => probeOf(one, signal, (request) => visit(one, request)));
-      return (await Promise.all(probes)).flat();
+      return await this.#probe(namespace, name, (routes) => examplesOf(routes, name, domain), signal);
     } catch (error) {
       if (!(error instanceof Page)) throw error;
       // Every visit gets this page.
@@ -196,14 +130,38 @@ export class IngressProxy {
     }
   }
 
-  async #examples({ metadata: { namespace, name } }: KubeObject, domain: string): Promise<Example[]> {
-    const routes = await this.#routes.of(namespace!, 'fresh');
+  /** As {@link probe}, for an HTTPRoute. `parents`: the namespaces of its parents. Throws a page that every visit gets. */
+  async probeRoute(route: KubeObject, parents: readonly string[], signal: AbortSignal): Promise<Probe[]> {
+    const [domain, { namespace = '', name = '' }] = [servedDomain(this.#deps.config), route.metadata];
+    for (const home of domain === undefined ? [] : parents) {
+      const find = (routes: NamespaceRoutes): Iterable<Example> => httpExamplesOf(routes, namespace, name, domain!);
+      const probes = await this.#probe(home, `probe/${namespace}/${name}`, find, signal);
+      if (probes.length > 0) return probes;
+    }
+    return [];
+  }
+
+  async #probe(
+    namespace: string,
+    owner: string,
+    find: (routes: NamespaceRoutes) => Iterable<Example>,
+    signal: AbortSignal,
+  ): Promise<Probe[]> {
+    const visit = async ({ label, toCanary, probed }: Example, request: ClientRequest): Promise<Response> => {
+      const bundle = await policyFor(this.#uid, this.#deps.keyspace(this.#uid));
+      const found = await this.#routes.find(label);
+      // A rule can claim the name of an Ingress in a namespace with the same hash.
+      if (found !== undefined && found.routes.namespace !== namespace) throw ambiguousName();
+      const admitted = this.#admitted(request, new URL(request.url), bundle, found);
+      return this.#respond({ ...admitted, toCanary, probed }, request.url.length);
+    };
+    const routes = await this.#routes.of(namespace, 'fresh');
     if (routes.refusal !== undefined) throw routes.refusal;
-    const budget = new Budget(this.#deps.config, `ingress/${namespace}/${name}`);
+    const budget = new Budget(this.#deps.config, `ingress/${namespace}/${owner}`);
     budget.requireNoDebt();
     const examples: Example[] = [];
     const collect = (): void => {
-      for (const example of examplesOf(routes, name!, domain)) examples.push(example);
+      for (const example of find(routes)) examples.push(example);
     };
     try {
       budget.compute(newPatternMeter(), collect, tooCostly);
@@ -211,7 +169,7 @@ export class IngressProxy {
       // A visit matches only one path, so it can succeed where this search has run out.
       if (!(error instanceof Page) || examples.length === 0) throw error;
     }
-    return examples;
+    return (await Promise.all(examples.map((one) => probeOf(one, signal, (request) => visit(one, request))))).flat();
   }
 
   /** Finds the Ingress and checks the visitor's access. The edge responds by itself to links and private preflights. */
@@ -253,7 +211,7 @@ export class IngressProxy {
     const [{ config }, { request, url, routes, site, budget }] = [this.#deps, admitted];
     const work = (): Decision => {
       spend(HEAD_STEPS * Math.max(0, headLength - ORDINARY_HEAD));
-      return decide(admitted, url, podRequestOf(request, url), config.ingress === 'public');
+      return decide(admitted, podRequestOf(request, url), config.ingress === 'public');
     };
     budget.requireNoDebt();
     const decision = budget.compute(newPatternMeter(), work, tooCostly);
@@ -261,7 +219,9 @@ export class IngressProxy {
     const response =
       typeof destination === 'string'
         ? await this.#forward(admitted, decision, destination, headLength)
-        : redirectTo(destination);
+        : responseOf(destination);
+    decision.filterResponse?.(response.headers);
+    dropForeignCookies(response.headers);
     const domain = config.ingressDomain!;
     if (route) keepRedirects(response.headers, { rules: routes, site, route, domain, host: url.host, replacement });
     return response;
@@ -269,35 +229,42 @@ export class IngressProxy {
 
   async #forward(
     { request, url, routes, bundle, budget }: Admitted,
-    { route, headers, affinity, replacement }: Decision,
+    { route, headers, host = url.host, affinity, replacement }: Decision,
     path: string,
     headLength: number,
   ): Promise<Response> {
     const { config, tunnels } = this.#deps;
-    const { ingress, backend, options } = route!;
+    const { ingress, backend, options, http } = route!;
     const expanded = sum(
       [path, headers['x-forwarded-prefix'], replacement?.from, replacement?.to].map((one) => one?.length ?? 0),
     );
-    const releaseHead = budget.reserve(VISIT_BYTES + HEAD_COPIES * (headLength + expanded), request.signal);
-    const { response, endpoint } = await withBody(request, config, budget, (body) => {
-      const outgoing = {
-        host: url.host,
-        path,
-        headers,
-        body,
-        scheme: options.scheme,
-        ingress: `${routes.namespace}/${ingress}`,
-      };
-      const isRepeatable = isIdempotent(request.method) && !(body instanceof ReadableStream);
-      const send = senderOf(tunnels, request, outgoing);
-      return balance({ config, bundle, routes: this.#routes, backend, affinity, isRepeatable, send }, routes);
-    }).finally(releaseHead);
+    // Filters can add to the head.
+    const filtered = http ? lengthOf(Object.entries(headers)) : 0;
+    const headBytes = VISIT_BYTES + HEAD_COPIES * (Math.max(headLength, filtered) + expanded);
+    const releaseHead = budget.reserve(headBytes, request.signal);
+    const timeouts = http?.rule.timeouts;
+    const deliver = (signal: AbortSignal): Promise<Delivered> =>
+      withBody(request, config, budget, (body) => {
+        const outgoing = {
+          host,
+          path,
+          headers,
+          body,
+          scheme: options.scheme,
+          ingress: `${routes.namespace}/${ingress}`,
+          timeoutMs: timeouts?.backendRequest,
+        };
+        const isRepeatable = isIdempotent(request.method) && !(body instanceof ReadableStream);
+        const send = senderOf(tunnels, request, outgoing, signal);
+        return balance({ config, bundle, routes: this.#routes, backend, affinity, isRepeatable, send }, routes);
+      });
+    const delivering = withTimeout(timeouts?.request, request.signal, isWebSocket(request), deliver);
+    const { response, endpoint } = await delivering.finally(releaseHead);
     // A body that is passed on unread stays compressed.
     const passed = new Response(response.body, response);
     dropUnacceptedEncoding(passed.headers, request);
     const cookie = affinity?.cookieFor?.(endpoint);
     if (cookie !== undefined) passed.headers.append('set-cookie', cookie);
-    dropForeignCookies(passed.headers);
     return passed;
   }
 }

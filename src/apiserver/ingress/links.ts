@@ -39,11 +39,14 @@ function keyOf(config: Config): Uint8Array {
 
 /** A link of 0.3.0 names no Ingress, and opens only the label that is its audience. */
 export interface LinkClaims {
+  /** The owner of the names. */
   ingress?: string;
   /** The uid, because a namespace's name can be used again. */
   namespace?: string | undefined;
   /** The id of the issued credential that the link is revoked with. */
   credential?: string | undefined;
+  /** Its maker may reach the Services of all namespaces, as the names of a shared Gateway can. */
+  wide?: true | undefined;
 }
 
 interface Grant extends LinkClaims {
@@ -86,6 +89,7 @@ async function grantOf(visit: Visit, token: string): Promise<Grant | undefined> 
   const found = grant.ingress === undefined ? undefined : await find();
   if (found === undefined) return grant.aud === label ? grant : undefined;
   const { site, routes } = found;
+  if (site.isShared && !grant.wide) return undefined;
   // Ingresses whose names begin alike can claim the same label.
   const isOwn =
     site.ingress === grant.ingress || [...(routes.labels.get(grant.ingress!)?.values() ?? [])].includes(label);

@@ -34,7 +34,9 @@ export function valuesOf(method: string, request: PodRequest, extra: Record<stri
 export const exampleValuesOf = ({ http }: Route): ReadonlyMap<string, string> =>
   new Map([
     ['method', 'GET'],
-    ...(http?.conditions ?? []).map(({ key, value, isPattern }) => [key, isPattern ? exampleOf(value) : value] as const),
+    ...(http?.conditions ?? []).map(
+      ({ key, value, isPattern }) => [key, isPattern ? exampleOf(value) : value] as const,
+    ),
   ]);
 
 export const meetsConditions = ({ http }: Route, values: Values): boolean =>

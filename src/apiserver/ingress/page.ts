@@ -23,7 +23,9 @@ export const ambiguousName = (): Page =>
 export const overloaded = (): Page =>
   new Page(429, 'This application is getting too many requests. Try again shortly.');
 
-const pageOf = ({ message }: Problem): Page => new Page(503, `${message[0]!.toUpperCase()}${message.slice(1)}.`);
+export const sentenceOf = (clause: string): string => `${clause[0]!.toUpperCase()}${clause.slice(1)}.`;
+
+const pageOf = ({ message }: Problem): Page => new Page(503, sentenceOf(message));
 
 /** The page if there is none. */
 export function endpointsOf(services: Services, backend: Backend): readonly Endpoint[] | Page {

@@ -13,9 +13,16 @@ const REPLACED =
 const FORWARDING =
   /^(?:forwarded|proxy|x-real-ip|x-scheme|x-forwarded-.*|x-rewrite-url|x-original-(?:url|uri|forwarded-.*))$/;
 
-function isWithheldHeader(name: string): boolean {
-  // CGI-style servers read an underscore, and some read any punctuation, as a hyphen.
-  const folded = name.replace(/[^a-z0-9]/g, '-');
+/** Rules can match these, as the edge sets them. */
+const SET_ANEW = /^(?:accept-encoding|connection|cookie|host|upgrade|x-real-ip|x-forwarded-(?:for|host|port|proto))$/;
+
+/** CGI-style servers read an underscore, and some read any punctuation, as a hyphen. */
+export const foldedName = (name: string): string => name.replace(/[^a-z0-9]/g, '-');
+
+export const isHiddenFromRules = (name: string): boolean => isWithheldHeader(name) && !SET_ANEW.test(name);
+
+export function isWithheldHeader(name: string): boolean {
+  const folded = foldedName(name);
   if (REPLACED.test(folded) || FORWARDING.test(folded) || folded === ANONYMOUS_HEADER) return true;
   return folded !== name && folded.startsWith('cf-');
 }

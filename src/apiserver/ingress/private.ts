@@ -35,7 +35,10 @@ async function isOfSameNamespace({ label, find }: Addressed, sender: string): Pr
   if (clusterIdIn(sender) === undefined || clusterIdIn(sender) !== clusterIdIn(label)) return false;
   if (namespaceHashIn(sender) !== namespaceHashIn(label)) return false;
   const own = await find();
-  return own !== undefined && (await find(sender))?.routes.namespace === own.routes.namespace;
+  const other = own && (await find(sender));
+  if (own === undefined || other?.routes.namespace !== own.routes.namespace) return false;
+  // The pages of a shared Gateway may be those of other namespaces.
+  return own.site.ingress === other.site.ingress || !(own.site.isShared || other.site.isShared);
 }
 
 async function isWelcome(visit: Addressed): Promise<boolean> {

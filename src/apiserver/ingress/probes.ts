@@ -3,8 +3,8 @@ import type { Probe } from '../../machinery/meta/probes.ts';
 import { spend } from '../../util/work-meter.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { viaCanary } from './canary-choice.ts';
+import { examplePathOf, type Values } from './matching.ts';
 import { endpointsOf, Page, SimulatedPage } from './page.ts';
-import { exampleOf } from './patterns.ts';
 import type { Route } from './plan.ts';
 import { leadsToPods } from './reachable.ts';
 import { appRootOf } from './rewrites.ts';
@@ -13,7 +13,7 @@ import { routeFor, type Site } from './rules.ts';
 import { type Backend, backendKey } from './services.ts';
 import { escapePath, parseTarget } from './target.ts';
 
-const MAX_PROBES = 10;
+export const MAX_PROBES = 10;
 const ROUTE_STEPS = 50;
 export const PROBE_MS = 10_000;
 export const PROBE_AGENT = 'gunwale-probe';
@@ -23,20 +23,23 @@ export interface Example {
   label: string;
   url: URL;
   toCanary: boolean;
+  /** For an HTTPRoute: the `backendKey`, and the headers that its match asks for. */
+  probed?: string;
+  headers?: [name: string, value: string][];
 }
 
 /** Escaped. The last serves where the others are redirected, or belong to an exact rule. */
-function pathsToTry(route: Route, appRoot: string | undefined): string[] {
-  const own = escapePath(route.usesRegex ? exampleOf(route.path) : route.path) || '/';
+export function pathsToTry(route: Route, appRoot: string | undefined): string[] {
+  const own = escapePath(examplePathOf(route)) || '/';
   const paths = new Set(['/', appRoot ?? '/', own, `${own.replace(/\/$/, '')}/${PROBE_AGENT}`]);
   return [...paths].filter((path) => path.startsWith('/'));
 }
 
-function leadsTo(routes: NamespaceRoutes, site: Site, url: URL, route: Route): boolean {
+export function leadsTo(routes: NamespaceRoutes, site: Site, url: URL, route: Route, values?: Values): boolean {
   try {
     const { matched } = parseTarget(url.href);
     if (matched === '/' && appRootOf(routes, site) !== undefined) return false;
-    return routeFor(routes, site, matched, url.hostname)?.route === route;
+    return routeFor(routes, site, matched, url.hostname, values)?.route === route;
   } catch (error) {
     if (error instanceof Page) return false;
     throw error;
@@ -87,10 +90,10 @@ export function* examplesOf(routes: NamespaceRoutes, ingress: string, domain: st
 }
 
 /** It has nothing of the caller's request, so no credential of the API reaches a pod. */
-const requestFor = (url: URL, signal: AbortSignal): ClientRequest => ({
+const requestFor = ({ url, headers = [] }: Example, signal: AbortSignal): ClientRequest => ({
   method: 'GET',
   url: url.href,
-  headers: new Headers({ accept: '*/*', 'user-agent': PROBE_AGENT }),
+  headers: new Headers({ accept: '*/*', 'user-agent': PROBE_AGENT, ...Object.fromEntries(headers) }),
   signal,
   cf: undefined,
   body: null,
@@ -99,18 +102,21 @@ const requestFor = (url: URL, signal: AbortSignal): ClientRequest => ({
 
 /** Empty if the pods are simulated. Nothing of the visit outlasts this call. */
 export async function probeOf(
-  { service, url }: Example,
+  example: Example,
   caller: AbortSignal,
   visit: (request: ClientRequest) => Promise<Response>,
 ): Promise<Probe[]> {
-  const end = new AbortController();
+  const [{ service, url }, end] = [example, new AbortController()];
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
     const message = `The application did not respond within ${PROBE_MS / 1000} s.`;
     timer = setTimeout(() => reject(new Page(504, message)), PROBE_MS);
   });
   try {
-    const { status, body } = await Promise.race([visit(requestFor(url, AbortSignal.any([caller, end.signal]))), late]);
+    const { status, body } = await Promise.race([
+      visit(requestFor(example, AbortSignal.any([caller, end.signal]))),
+      late,
+    ]);
     body?.cancel().catch(() => undefined);
     return [{ service, url: url.href, status }];
   } catch (error) {

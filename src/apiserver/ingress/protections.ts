@@ -1,4 +1,5 @@
 /** Recognizes the annotations that are meant for an Ingress controller, and those among them that restrict access. */
+import type { KubeObject } from '../../machinery/api/object.ts';
 import { trim } from '../../util/go-strings.ts';
 import { spend } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
@@ -120,4 +121,25 @@ export function addUnhonored(found: Unhonored, [key, value]: [string, string], r
       reason: 'UnsupportedAnnotation',
       message: `${subject} is ignored${reason ? `: ${reason}` : ''}`,
     });
+}
+
+/** The words of Go's `strconv.ParseBool`, in any case. */
+export const TRUE: RegExp = /^(?:1|t|true)$/i;
+
+export const waivesProtections = ({ metadata }: KubeObject): boolean =>
+  TRUE.test(trimmed(metadata.annotations?.[SERVE_UNPROTECTED] ?? ''));
+
+/** For an HTTPRoute or Gateway, which has only one annotation that the edge honors. */
+export function readOwnAnnotations(
+  object: KubeObject,
+  owner = '',
+): { annotations: Unhonored; servesUnprotected: boolean } {
+  const annotations: Unhonored = { problems: [], protections: [] };
+  for (const [key, value] of Object.entries(object.metadata.annotations ?? {}))
+    if (key === SERVE_UNPROTECTED && !/^(?:[01tf]|true|false)$/i.test(trimmed(value))) {
+      const message = `annotation "${key}"${owner} is ignored: it must be "true" or "false"`;
+      annotations.problems.push({ reason: 'InvalidAnnotation', message });
+    } else if (key !== SERVE_UNPROTECTED && (isForController(key) || key.startsWith('gunwale.dev/')))
+      addUnhonored(annotations, [key, value], '', owner);
+  return { annotations, servesUnprotected: waivesProtections(object) };
 }

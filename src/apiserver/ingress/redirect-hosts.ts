@@ -16,7 +16,11 @@ export type RedirectHosts = Map<string, { label: string; rank: number }>;
 const twinOf = (host: string): string => (host.startsWith('www.') ? host.slice(4) : `www.${host}`);
 
 /** `labels`: the generated names of the Ingress, by the host of their rule. */
-export function addRedirectHosts(hosts: RedirectHosts, plan: Plan, labels: ReadonlyMap<string, string>): void {
+export function addRedirectHosts(
+  hosts: RedirectHosts,
+  plan: Pick<Plan, 'protection' | 'role' | 'defaultRoute' | 'options'>,
+  labels: ReadonlyMap<string, string>,
+): void {
   const add = (host: string, label: string, rank: number): void => {
     if (rank < (hosts.get(host)?.rank ?? Infinity)) hosts.set(host, { label, rank });
   };
@@ -43,7 +47,10 @@ function targetOf(template: string, host: string): string {
   return asciiLowerCase(AUTHORITY.exec(url.split('$', 1)[0]!)?.[1] ?? '');
 }
 
-/** A redirect to another domain is meant to leave. One within the Ingress's own domain probably is not. */
+/** A redirect to another domain is meant to leave. One within the rule's own domain probably is not. */
+export const leavesCluster = (hosts: RedirectHosts, host: string, target: string): boolean =>
+  !hosts.has(target) && !isGeneratedHost(target) && domainOf(target) === domainOf(host);
+
 export function redirectProblems(hosts: RedirectHosts, plan: Plan): Problem[] {
   const { redirect, rewriteTarget, proxyRedirect } = plan.options;
   const templates = [
@@ -56,8 +63,7 @@ export function redirectProblems(hosts: RedirectHosts, plan: Plan): Problem[] {
     for (const host of template === undefined ? [] : own) {
       spend(HOST_STEPS + template!.length);
       const target = targetOf(template!, host);
-      if (own.has(target) || hosts.has(target) || isGeneratedHost(target) || domainOf(target) !== domainOf(host))
-        continue;
+      if (own.has(target) || !leavesCluster(hosts, host, target)) continue;
       const cause = `annotation "${NGINX}${annotation}" sends visitors out of the cluster to ${JSON.stringify(target.slice(0, 253))}`;
       return {
         reason: 'RedirectLeavesCluster',

@@ -14,7 +14,8 @@ const ESCAPE_STEPS = 20;
 /** The edge responds by itself. */
 export interface Redirect {
   status: number;
-  location: string;
+  /** Absent for a preflight. */
+  location?: string;
 }
 
 function escaped({ captures }: Match, escapeBytes: (bytes: string) => string): string[] {
@@ -97,8 +98,12 @@ function authorityFor({ rules, site, route, domain, host }: Place, given: string
   const hostname = site.host && given.endsWith(`.${visited}`) ? given.slice(0, -visited.length) + site.host : given;
   const [first = ''] = hostname.split('.');
   const isGenerated = hostname === `${first}.${domain.split(':')[0]}` && rules.sites.has(first);
-  const ofRule = [site, route].map((one) => rules.labels.get(one.ingress)?.get(hostname)).find(Boolean);
-  const label = isGenerated ? first : (ofRule ?? rules.redirectHosts.get(hostname)?.label);
+  const ofRule = (site.listener ? [site] : [site, route])
+    .map((one) => rules.labels.get(one.ingress)?.get(hostname))
+    .find(Boolean);
+  // The routes of a shared Gateway may be another namespace's, which must not learn the names of this one.
+  const ofOthers = site.isShared ? undefined : rules.redirectHosts.get(hostname)?.label;
+  const label = isGenerated ? first : (ofRule ?? ofOthers);
   return label && `${label}.${domain}`;
 }
 

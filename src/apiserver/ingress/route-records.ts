@@ -1,15 +1,14 @@
-/** Reads the records that a namespace's routes are made of, within a limit, and makes the routes. */
+/** Reads the records that a namespace's routes are made of, within a limit, and tells later whether they have changed. */
 import { createHash } from 'node:crypto';
+import { pagesOf } from '../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { estimateValues } from '../../machinery/codec/limits.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { ingressClassOf, isEdgeClass, SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
-import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
-import { allocate, spend, temporary } from '../../util/work-meter.ts';
+import type { Keyspace, ListRequest, Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
+import { allocate, metered, newMeter, spend, WorkExceeded } from '../../util/work-meter.ts';
 import type { Budget } from './budgets.ts';
-import { Page } from './page.ts';
-import { MAX_ROUTE_BYTES, MAX_RULES, ruleCountOf, TOO_LARGE } from './plan.ts';
-import { type Services, summarizeService } from './services.ts';
+import { Page, sentenceOf } from './page.ts';
+import { MAX_ROUTE_BYTES, TOO_LARGE } from './plan.ts';
 
 /** A read of this size needs no reservation, so that a flood of visitors cannot keep changed rules from taking effect. */
 const UNRESERVED_BYTES = 256 << 10;
@@ -18,83 +17,130 @@ const [RECORD_BYTES, VALUE_BYTES] = [600, 32];
 
 /** It is kept like routes, so that the previous routes end and the records are not read for each request. */
 export class TooLarge extends Page {
-  constructor() {
-    super(503, `T${TOO_LARGE.slice(1)}.`);
+  /** As a warning gives it. */
+  readonly clause: string;
+
+  constructor(clause = TOO_LARGE) {
+    super(503, sentenceOf(clause));
+    this.clause = clause;
   }
 }
 
-/** Holds the records of one read under the memory budget. */
-export class RecordHolder {
-  readonly #budget: Budget;
-  readonly #end = new AbortController();
-  #bytes = 0;
-  #covered = UNRESERVED_BYTES;
-
-  constructor(budget: Budget) {
-    this.#budget = budget;
-  }
-
-  /** Throws {@link TooLarge}, or 429. */
-  async collect(records: AsyncIterable<StoredRecord>): Promise<StoredRecord[]> {
-    const all: StoredRecord[] = [];
-    for await (const record of records) {
-      const bytes = Math.max(record.value.length, RECORD_BYTES);
-      this.#bytes += bytes;
-      if (this.#bytes > MAX_ROUTE_BYTES) throw new TooLarge();
-      if (this.#bytes > this.#covered) {
-        const more = Math.max(this.#bytes - this.#covered, UNRESERVED_BYTES);
-        this.#budget.reserve(more, this.#end.signal);
-        this.#covered += more;
-      }
-      all.push(record);
-    }
-    return all;
-  }
-
-  release(): void {
-    this.#end.abort();
-  }
+export interface Query extends Pick<ListRequest, 'prefix' | 'selector' | 'keysOnly'> {
+  /** Other records are passed over, and count for no limit. */
+  keeps?(record: StoredRecord): boolean;
 }
 
-/** Equal for the same records. */
-export const versionOf = (records: readonly StoredRecord[]): string =>
-  createHash('sha256')
-    .update(
-      records
-        .map(({ key, modRevision }) => `${key} ${modRevision}`)
-        .sort()
-        .join(),
-    )
-    .digest('hex');
+/** What a query gave, without the records. */
+export interface Listing {
+  query: Query;
+  revision: Revision;
+  /** Equal for the same records. */
+  version: string | undefined;
+}
 
-function decoded(record: StoredRecord): KubeObject {
+export interface ReaderOptions {
+  consistency?: ListRequest['consistency'];
+  /** For a read on behalf of visitors. */
+  budget?: Budget;
+  /** An object that is about to be stored, in place of the one that has its key. */
+  written?: StoredRecord | undefined;
+}
+
+export function decoded(record: StoredRecord): KubeObject {
   spend(record.value.length);
   allocate(record.value.length + VALUE_BYTES * estimateValues(record.value));
   return decodeStored(record);
 }
 
-/** Those of the edge's classes. */
-export function servedIngresses(records: readonly StoredRecord[], classes: readonly StoredRecord[]): KubeObject[] {
-  const byName = new Map(classes.map(decoded).map((each) => [each.metadata.name, each]));
-  let count = 0;
-  return records.flatMap((record) => {
-    const ingress = decoded(record);
-    if (!isEdgeClass(ingressClassOf(ingress), byName.get(ingressClassOf(ingress)))) return [];
-    count += ruleCountOf(ingress);
-    if (count > MAX_RULES) throw new TooLarge();
-    return [ingress];
-  });
-}
+/** One read of a table. Its records share a limit on bytes, and its computations a meter. */
+export class RecordReader {
+  readonly listings: Listing[] = [];
+  /** The highest that a response has carried. */
+  policyRevision: Revision = 0;
+  readonly #keyspace: Pick<Keyspace, 'list'>;
+  readonly #options: ReaderOptions;
+  readonly #meter = newMeter();
+  readonly #end = new AbortController();
+  #bytes = 0;
+  #covered = UNRESERVED_BYTES;
 
-export function servicesOf(records: readonly StoredRecord[], slices: readonly StoredRecord[], range: string): Services {
-  const slicesOf = Map.groupBy(slices, ({ meta }) => meta.labels[SERVICE_LABEL]);
-  return new Map(
-    records.map((record) => {
-      const objects = temporary(() => {
-        const service = decoded(record);
-        return { service, slices: (slicesOf.get(service.metadata.name) ?? []).map(decoded) };
-      });
-      return [objects.service.metadata.name!, summarizeService(objects.service, objects.slices, range)];
-    }),
-  );
+  constructor(keyspace: Pick<Keyspace, 'list'>, options: ReaderOptions = {}) {
+    [this.#keyspace, this.#options] = [keyspace, options];
+  }
+
+  /** Throws {@link TooLarge}, or 429. `all` has the records that were read until then. */
+  async list(query: Query, all: StoredRecord[] = []): Promise<StoredRecord[]> {
+    const { written } = this.#options;
+    const add = (record: StoredRecord): void => {
+      this.#hold(query.keysOnly ? record.key.length : Math.max(record.value.length, RECORD_BYTES));
+      // A few records must not keep a whole page in memory.
+      all.push(query.keeps ? structuredClone({ ...record, value: new Uint8Array(record.value) }) : record);
+    };
+    this.listings.push(await this.scan(query, (record) => record.key === written?.key || add(record)));
+    if (written?.key.startsWith(query.prefix) && query.keeps?.(written) !== false) add(written);
+    return all;
+  }
+
+  /** Holds no record. There is no version if nothing below the prefix has changed since the revision `known`. */
+  async scan(given: Query, visit: (record: StoredRecord) => unknown, known?: Revision): Promise<Listing> {
+    const { keeps, ...query } = given;
+    const { consistency = { type: 'linearizable' } } = this.#options;
+    // Only the first page may be left out.
+    const list: Keyspace['list'] = (one) => this.#keyspace.list(known && !one.after ? { ...one, known } : one);
+    const hash = createHash('sha256');
+    let revision = Infinity;
+    for await (const page of pagesOf({ list }, { ...query, limit: 0, consistency }, { snapshot: false })) {
+      this.policyRevision = Math.max(this.policyRevision, page.policyRevision);
+      if (page.unchanged) return { query: given, revision: page.revision, version: undefined };
+      revision = Math.min(revision, page.revision);
+      for (const record of keeps ? page.records.filter(keeps) : page.records) {
+        hash.update(`${record.key} ${record.modRevision},`);
+        visit(record);
+      }
+    }
+    return { query: given, revision, version: hash.digest('hex') };
+  }
+
+  /** Whether each query still gives the same records. It costs one small response each, unless something near has changed. */
+  async isCurrent(listings: readonly Listing[]): Promise<boolean> {
+    const check = async (listing: Listing): Promise<boolean> => {
+      const { query, revision, version } = listing;
+      const now = await this.scan({ ...query, keysOnly: !query.keeps }, () => undefined, revision);
+      const isSame = (now.version ?? version) === version;
+      if (isSame) listing.revision = now.revision;
+      return isSame;
+    };
+    return (await Promise.all(listings.map(check))).every(Boolean);
+  }
+
+  /** Throws {@link TooLarge}. */
+  compute<T>(work: () => T): T {
+    const { budget } = this.#options;
+    try {
+      return budget ? budget.compute(this.#meter, work, () => new TooLarge()) : metered(this.#meter, work);
+    } catch (error) {
+      throw error instanceof WorkExceeded ? new TooLarge() : error;
+    }
+  }
+
+  /** Forgets the records that were read, which the caller has dropped. */
+  restarted(): this {
+    this.listings.length = 0;
+    this.#bytes = 0;
+    return this;
+  }
+
+  release(): void {
+    this.#end.abort();
+  }
+
+  #hold(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes > MAX_ROUTE_BYTES) throw new TooLarge();
+    if (this.#bytes <= this.#covered || this.#end.signal.aborted) return;
+    const more = Math.max(this.#bytes - this.#covered, UNRESERVED_BYTES);
+    this.#options.budget?.reserve(more, this.#end.signal);
+    this.#covered += more;
+  }
 }

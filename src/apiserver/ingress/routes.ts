@@ -1,62 +1,50 @@
-/** What an isolate knows of a cluster's Ingresses. All reads are passive, so visitors never wake the replicas. */
+/** What an isolate knows of a cluster's routes. All reads are passive, so visitors never wake the replicas. */
 
-import { recordsOf } from '../../keyspace/shared/pages.ts';
-import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
-import type { Keyspace, ListRequest, Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
+import type { Keyspace, Revision } from '../../protocol/storage/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { sum } from '../../util/counts.ts';
 import { newMeter, spend } from '../../util/work-meter.ts';
-import { namedAs } from '../admission/lookup.ts';
 import type { Config } from '../config/index.ts';
 import { namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
 import { Budget } from './budgets.ts';
-import { mergeCanaries } from './canaries.ts';
+import { type GatewayKinds, NO_KINDS } from './gateway/kinds.ts';
 import { ambiguousName, Page } from './page.ts';
-import { newPatternMeter } from './patterns.ts';
-import { planIngress, serviceNamesOf } from './plan.ts';
-import { type PodSummary, summarizePod } from './pods.ts';
-import { RecordHolder, servedIngresses, servicesOf, TooLarge, versionOf } from './route-records.ts';
-import { addIngress, emptyRules, type Rules, type Site } from './rules.ts';
+import { type Pods, readPods, unchangedPods } from './pods.ts';
+import { type Listing, RecordReader, TooLarge } from './route-records.ts';
+import { emptyRules, type Site } from './rules.ts';
+import { readServices, SLICES } from './service-records.ts';
 import { ITEM_BYTES, type ServicePort, type Services } from './services.ts';
+import { readTable, type Table } from './table.ts';
 
-const INGRESSES = '/registry/ingress/';
 const NAMESPACES = '/registry/namespaces/';
-const PODS = '/registry/pods/';
 const CACHE_BYTES = 8 << 20;
 const ENTRY_BYTES = 2_000;
-/** For each route without a host that a canary is merged into. */
-const PRIMARY_BYTES = 40;
+/** For the index of each route, and for each host and guard. */
+const INDEX_BYTES = 500;
 /** The sites, paths, ports and endpoints of a namespace, which then fit in the cache. */
 const MAX_ITEMS = 30_000;
 /** A read that ends at the limit on bytes counts as this much work. */
 const OVERSIZED_STEPS = 20_000_000;
 
-export interface NamespaceRoutes extends Rules {
-  namespace: string;
+interface Planned extends Table {
   /** Of the namespace. */
   uid: string | undefined;
-  hasSeveralNames: boolean;
-  /** The Services that the Ingresses name, whether or not they exist. */
-  named: string[];
-  services: Services;
-  /** Those that the endpoints name. */
-  pods: Map<string, PodSummary>;
-  /** Of the Ingresses, classes and Services that the rules were made of. */
-  version: string;
-  /** Of the EndpointSlices. They change far more often, and the rules do not depend on them. */
-  slicesVersion: string;
-  /** Estimated memory of the paths' and annotations' text. */
-  textBytes: number;
+  /** What the rules were made of. */
+  sources: Listing[];
+  /** The EndpointSlices change far more often, and the rules do not depend on them. */
+  slices: Listing[];
+  /** Of the custom resources that were read. */
+  kindsVersion: string;
+}
+
+export interface NamespaceRoutes extends Planned, Pods {
   /** Set if the namespace exceeds a limit. It then has no rules. */
   refusal?: Page;
 }
-
-type Planned = Omit<NamespaceRoutes, 'uid' | 'pods'>;
 
 export interface Found {
   routes: NamespaceRoutes;
@@ -67,6 +55,8 @@ export interface RouteDeps {
   config: Config;
   /** Passive. */
   keyspace(): Keyspace;
+  /** As of a policy revision or later. */
+  kinds?(revision: Revision): Promise<GatewayKinds>;
   keep(work: Promise<unknown>): void;
 }
 
@@ -75,17 +65,34 @@ type Namespaces = Map<string, string[]>;
 
 const portsIn = (services: Services): ServicePort[] => [...services.values()].flatMap(({ ports }) => ports);
 
-function itemsIn({ services, paths, sites }: Planned): number {
-  const endpoints = sum(portsIn(services).map((port) => 1 + port.endpoints.length));
-  return endpoints + sites.size + sum(paths.values().map(({ routes }) => routes.length));
+function routeCountOf(table: Table): number {
+  const hosts = [table, ...table.listeners].flatMap(({ paths }) => [...paths.values()]);
+  return sum(hosts.map(({ routes }) => routes.length));
 }
+
+function itemsIn(table: Table): number {
+  const endpoints = sum(portsIn(table.services).map((port) => 1 + port.endpoints.length));
+  return endpoints + table.sites.size + routeCountOf(table);
+}
+
+const sizes = new WeakMap<NamespaceRoutes, number>();
 
 function bytesOf(value: NamespaceRoutes | Namespaces | undefined): number {
   if (value === undefined || value instanceof Map) return ITEM_BYTES * (value?.size ?? 0);
-  const hostPorts = sum(value.pods.values().map((pod) => pod.hostPorts?.length ?? 0));
-  const others = value.pods.size + value.canaries.size + value.redirectHosts.size;
-  return ITEM_BYTES * (itemsIn(value) + others) + 8 * hostPorts + value.textBytes;
+  if (!sizes.has(value)) sizes.set(value, estimateOf(value));
+  return sizes.get(value)!;
 }
+
+function estimateOf(value: NamespaceRoutes): number {
+  const hostPorts = sum(value.pods.values().map((pod) => pod.hostPorts?.length ?? 0));
+  const others = value.pods.size + value.canaries.size + value.redirectHosts.size + value.sources.length;
+  const guards = [value, ...value.listeners].flatMap((scope) => [...scope.guards.byHost.values()]);
+  const indexed = routeCountOf(value) + value.sites.size + sum(guards.map(({ groups }) => 1 + groups.size));
+  const labels = sum(value.services.values().map((service) => JSON.stringify(service.labels).length));
+  return ITEM_BYTES * (itemsIn(value) + others) + INDEX_BYTES * indexed + 8 * hostPorts + labels + value.textBytes;
+}
+
+const isOfSlices = ({ query }: Listing): boolean => query.prefix.startsWith(SLICES);
 
 /** An entry that the cache refused would be read for every request. */
 const cache = new BudgetedCache<string, { last: NamespaceRoutes | Namespaces | undefined }>(CACHE_BYTES, ({ last }) =>
@@ -100,8 +107,10 @@ const refused = (namespace: string, refusal: Page): NamespaceRoutes => ({
   named: [],
   services: new Map(),
   pods: new Map(),
-  version: '',
-  slicesVersion: '',
+  podsReadAt: new Map(),
+  sources: [],
+  slices: [],
+  kindsVersion: '',
   textBytes: 0,
   refusal,
 });
@@ -135,8 +144,8 @@ export class Routes {
   }
 
   async isSimulatedNode(name: string): Promise<boolean> {
-    const node = await this.#get(`/registry/minions/${name}`);
-    return node !== undefined && isSimulated(node);
+    const { records } = await this.#deps.keyspace().get([`/registry/minions/${name}`], { type: 'linearizable' });
+    return records[0] !== undefined && isSimulated(decodeStored(records[0]));
   }
 
   /** The sites whose name is derived, or else those that claim it. One namespace's limits do not hide another's site. */
@@ -179,8 +188,9 @@ export class Routes {
     const hashes = new Map(
       [...(previous ?? [])].flatMap(([hash, names]) => names.map((name) => [name, hash] as const)),
     );
-    const names = await Array.fromAsync(this.#records(NAMESPACES, { keysOnly: true }), ({ key }) =>
-      key.slice(NAMESPACES.length),
+    const names: string[] = [];
+    await new RecordReader(this.#deps.keyspace()).scan({ prefix: NAMESPACES, keysOnly: true }, ({ key }) =>
+      names.push(key.slice(NAMESPACES.length)),
     );
     return Map.groupBy(names, (name) => hashes.get(name) ?? namespaceHashOf(originalUidOf(this.#deps.config), name));
   }
@@ -190,16 +200,26 @@ export class Routes {
     previous: NamespaceRoutes | undefined,
     budget: Budget,
   ): Promise<NamespaceRoutes> {
-    const holder = new RecordHolder(budget);
+    const reader = new RecordReader(this.#deps.keyspace(), { budget });
     try {
-      const [planned, uid, revisions] = await Promise.all([
-        this.#readPlanned(namespace, previous, holder, budget),
-        this.#uidOf(namespace),
-        previous?.pods.size ? this.#podRevisions(namespace) : undefined,
+      const known = previous?.refusal === undefined ? previous : undefined;
+      // These share one call, which is all that a refresh takes unless something has changed.
+      const [isPlanned, hasSameSlices, remaining] = await Promise.all([
+        known && reader.isCurrent(known.sources),
+        known && reader.isCurrent(known.slices),
+        known && unchangedPods(reader, known),
       ]);
+      const kinds = await this.#kinds(reader);
+      const isKept = isPlanned && known!.kindsVersion === kinds.version;
+      if (isKept && hasSameSlices && remaining === undefined) return known!;
+      const planned = !isKept
+        ? await this.#plan(reader, namespace, kinds)
+        : hasSameSlices
+          ? known!
+          : await this.#withEndpoints(reader, known!);
       if (itemsIn(planned) > MAX_ITEMS) throw new TooLarge();
-      const unchanged = [...(previous?.pods ?? [])].filter(([name, { revision }]) => revisions?.get(name) === revision);
-      return { ...planned, uid, pods: await this.#readPods(namespace, planned.services, new Map(unchanged)) };
+      const names = portsIn(planned.services).flatMap(({ endpoints }) => endpoints.map(({ pod }) => pod));
+      return { ...planned, ...(await readPods(reader, namespace, new Set(names), remaining ?? known)) };
     } catch (error) {
       if (!(error instanceof TooLarge)) throw error;
       budget.compute(
@@ -209,118 +229,32 @@ export class Routes {
       );
       return refused(namespace, error);
     } finally {
-      holder.release();
+      reader.release();
     }
   }
 
-  /** The Services of the previous read are read beside the rules, so that all lists share one call. */
-  async #readPlanned(
-    namespace: string,
-    previous: NamespaceRoutes | undefined,
-    holder: RecordHolder,
-    budget: Budget,
-  ): Promise<Planned> {
-    const expected = new Set(previous?.named);
-    const [records, classes, early] = await Promise.all([
-      holder.collect(this.#records(`${INGRESSES}${namespace}/`)),
-      holder.collect(this.#records('/registry/ingressclasses/')),
-      this.#readServices(namespace, [...expected], holder),
+  async #kinds({ policyRevision }: RecordReader): Promise<GatewayKinds> {
+    return (await this.#deps.kinds?.(policyRevision)) ?? NO_KINDS;
+  }
+
+  /** The responses may show that the isolate did not know a new kind of policy yet. It then reads again. */
+  async #plan(reader: RecordReader, namespace: string, kinds: GatewayKinds, isRepeat = false): Promise<Planned> {
+    const [{ table }, [record]] = await Promise.all([
+      readTable(reader, this.#deps.config, kinds, namespace),
+      // As a list of one key, which shares the call of the others.
+      reader.list({ prefix: NAMESPACES + namespace }),
     ]);
-    const versionWith = (read: StoredRecord[]): string => versionOf([records, classes, read].flat());
-    const meter = newMeter();
-    const compute = <T>(work: () => T): T => budget.compute(meter, work, () => new TooLarge());
-    const summarize = (services: StoredRecord[], slices: StoredRecord[]): Services =>
-      servicesOf(services, slices, this.#deps.config.serviceClusterIPRange);
-    if (previous?.refusal === undefined && previous?.version === versionWith(early[0])) {
-      const slicesVersion = versionOf(early[1]);
-      if (previous.slicesVersion === slicesVersion) return previous;
-      return { ...previous, slicesVersion, services: compute(() => summarize(...early)) };
-    }
-    // Decoded objects are not held while the Services are read.
-    const named = compute(() => [...new Set(servedIngresses(records, classes).flatMap(serviceNamesOf))]);
-    const late = await this.#readServices(
-      namespace,
-      named.filter((name) => !expected.has(name)),
-      holder,
+    const latest = await this.#kinds(reader);
+    if (latest.version !== kinds.version && !isRepeat) return this.#plan(reader.restarted(), namespace, latest, true);
+    const { slices = [], sources = [] } = Object.groupBy(reader.listings, (one) =>
+      isOfSlices(one) ? 'slices' : 'sources',
     );
-    const [services, slices] = [
-      [...early[0], ...late[0]],
-      [...early[1], ...late[1]],
-    ];
-    const planned = compute(() => {
-      const summaries = summarize(services, slices);
-      return { ...this.#plan(servedIngresses(records, classes), summaries), services: summaries };
-    });
-    return { ...planned, namespace, named, version: versionWith(services), slicesVersion: versionOf(slices) };
+    return { ...table, uid: record && decodeStored(record).metadata.uid, sources, slices, kindsVersion: kinds.version };
   }
 
-  #plan(ingresses: KubeObject[], services: Services): Rules & Pick<Planned, 'hasSeveralNames' | 'textBytes'> {
-    const meter = newPatternMeter();
-    const steps = meter.steps;
-    const plans = new Map(ingresses.map((one) => [one.metadata.name!, planIngress(one, services, meter)]));
-    const { canaries, outcomes } = mergeCanaries(plans);
-    const rules = { ...emptyRules(), canaries };
-    let textBytes = PRIMARY_BYTES * sum(outcomes.values().map(({ hostless }) => hostless?.size ?? 0));
-    for (const one of ingresses) {
-      const plan = plans.get(one.metadata.name!)!;
-      addIngress(rules, originalUidOf(this.#deps.config), one, plan, outcomes.get(one.metadata.name!));
-      textBytes += JSON.stringify(plan.options).length + sum(plan.routes.map(({ path }) => path.length));
-    }
-    spend(steps - Math.max(0, meter.steps));
-    return { ...rules, textBytes, hasSeveralNames: sum(rules.labels.values().map(({ size }) => size)) > 1 };
-  }
-
-  /** As a list of one key, which shares the call of the others. */
-  async #uidOf(namespace: string): Promise<string | undefined> {
-    const [record] = await Array.fromAsync(this.#records(NAMESPACES + namespace));
-    return record && decodeStored(record).metadata.uid;
-  }
-
-  async #podRevisions(namespace: string): Promise<Map<string, Revision>> {
-    const [prefix, revisions] = [`${PODS}${namespace}/`, new Map<string, Revision>()];
-    for await (const { key, modRevision } of this.#records(prefix, { keysOnly: true }))
-      revisions.set(key.slice(prefix.length), modRevision);
-    return revisions;
-  }
-
-  /** Reads only the pods that are not among `unchanged`. */
-  async #readPods(
-    namespace: string,
-    services: Services,
-    unchanged: NamespaceRoutes['pods'],
-  ): Promise<NamespaceRoutes['pods']> {
-    const names = new Set(portsIn(services).flatMap(({ endpoints }) => endpoints.map(({ pod }) => pod)));
-    const pods = new Map([...unchanged].filter(([name]) => names.has(name)));
-    const values = [...names].filter((name) => !pods.has(name));
-    if (values.length === 0) return pods;
-    for await (const record of this.#records(`${PODS}${namespace}/`, { selector: namedAs(values) })) {
-      const pod = decodeStored(record);
-      pods.set(pod.metadata.name!, summarizePod(pod, record.modRevision));
-    }
-    return pods;
-  }
-
-  /** The Services and their EndpointSlices. */
-  async #readServices(
-    namespace: string,
-    values: string[],
-    holder: RecordHolder,
-  ): Promise<[StoredRecord[], StoredRecord[]]> {
-    if (values.length === 0) return [[], []];
-    const selector: ListRequest['selector'] = { labels: [{ op: 'in', key: SERVICE_LABEL, values }], fields: [] };
-    return Promise.all([
-      holder.collect(this.#records(`/registry/services/specs/${namespace}/`, { selector: namedAs(values) })),
-      holder.collect(this.#records(`/registry/endpointslices/${namespace}/`, { selector })),
-    ]);
-  }
-
-  #records(prefix: string, options: Pick<ListRequest, 'keysOnly' | 'selector'> = {}): AsyncIterable<StoredRecord> {
-    const request: ListRequest = { prefix, limit: 0, consistency: { type: 'linearizable' }, ...options };
-    return recordsOf(this.#deps.keyspace(), request, { snapshot: false });
-  }
-
-  async #get(key: string): Promise<KubeObject | undefined> {
-    const [record] = (await this.#deps.keyspace().get([key], { type: 'linearizable' })).records;
-    return record && decodeStored(record);
+  async #withEndpoints(reader: RecordReader, known: Planned): Promise<Planned> {
+    const serviceRange = this.#deps.config.serviceClusterIPRange;
+    const services = await readServices(reader, { home: known.namespace, names: known.named, serviceRange });
+    return { ...known, services, slices: reader.listings.filter(isOfSlices) };
   }
 }

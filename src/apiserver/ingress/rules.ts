@@ -1,6 +1,6 @@
 /** Chooses the route of a request among the Ingresses and HTTPRoutes of a namespace. */
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
+import { ruleHostsOf, type ServedKind } from '../../machinery/meta/ingress.ts';
 import { spend } from '../../util/work-meter.ts';
 import { labelOf, servedLabelOf } from '../config/ingress-names.ts';
 import type { Merged, Served } from './canaries.ts';
@@ -74,6 +74,9 @@ export const emptyRules = (): Rules => ({
   redirectHosts: new Map(),
 });
 
+export const kindOfOwner = (owner: string): ServedKind =>
+  owner.includes('/') ? (owner.startsWith('gateway/') ? 'Gateway' : 'HTTPRoute') : 'Ingress';
+
 /** Rules without a host belong to their owner alone. No host has a space. */
 export const hostlessKey = (owner: string): string => ` ${owner}`;
 
@@ -120,7 +123,7 @@ export const hostlessRoutes = (rules: Rules, { listener, ingress }: Site): HostR
 
 /** Among equals, an Ingress wins on its own name. HTTPRoutes go by age on all names. */
 function ownership({ ingress, http }: Route, site: Site): number {
-  if (http !== undefined) return site.ingress.includes('/') ? 1 : -1;
+  if (http !== undefined) return kindOfOwner(site.ingress) === 'Ingress' ? -1 : 1;
   return ingress === site.ingress ? 2 : 0;
 }
 
@@ -195,7 +198,10 @@ function entryPathAmong(routes: readonly Route[]): string | undefined {
 }
 
 /** Where a visitor of each host should begin: the root, or else the shortest path that is served. Escaped. */
-export function entryPathsOf({ routes, defaultRoute }: Pick<Plan, 'routes' | 'defaultRoute'>): (host: string) => string {
+export function entryPathsOf({
+  routes,
+  defaultRoute,
+}: Pick<Plan, 'routes' | 'defaultRoute'>): (host: string) => string {
   const paths = new Map<string, string | undefined>();
   const findAll = (): void => {
     for (const [host, own] of Map.groupBy(routes, (route) => route.host)) paths.set(host, entryPathAmong(own));

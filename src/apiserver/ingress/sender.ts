@@ -10,6 +10,7 @@ import type { Exchange } from './balancer.ts';
 import type { Budget } from './budgets.ts';
 import { deliver } from './delivery.ts';
 import { Page } from './page.ts';
+import { withTimeout } from './timeout.ts';
 
 /** Leaves time to try another pod. */
 const HANDSHAKE_MS = 8_000;
@@ -30,6 +31,8 @@ export interface Outgoing {
   scheme: string | undefined;
   /** `NAMESPACE/NAME`. */
   ingress: string;
+  /** For each attempt. */
+  timeoutMs: number | undefined;
 }
 
 export async function withBody<T>(
@@ -58,17 +61,25 @@ export async function withBody<T>(
   }
 }
 
-export function senderOf(tunnels: Tunnels, request: ClientRequest, outgoing: Outgoing): Exchange['send'] {
-  const [{ method, signal }, { host, path, headers, body, ingress }] = [request, outgoing];
+/** `ended`: aborts when the visit is over. */
+export function senderOf(
+  tunnels: Tunnels,
+  request: ClientRequest,
+  outgoing: Outgoing,
+  ended: AbortSignal,
+): Exchange['send'] {
+  const [{ method }, { host, path, headers, body, ingress }] = [request, outgoing];
   const protocols = request.headers.get('sec-websocket-protocol');
   const upgrade = isWebSocket(request) && {
     headers: { ...headers, upgrade: 'websocket', ...(protocols && { 'sec-websocket-protocol': protocols }) },
     timeoutMilliseconds: HANDSHAKE_MS,
   };
   return (agent, { address, port, scheme }, isRepeat) => {
-    if (signal.aborted) throw new Page(503, 'The request was canceled.');
+    if (ended.aborted) throw new Page(503, 'The request was canceled.');
     const target = { url: `${outgoing.scheme ?? scheme}://${host}${path}`, dial: { host: address, port } };
-    const sent = { ...target, insecure: true, method, headers, signal, ...(body && { body }), ...upgrade };
-    return deliver(tunnels, agent, sent, { ingress, ...(isRepeat && { isRepeat }) }, contentLength(request.headers));
+    return withTimeout(outgoing.timeoutMs, ended, upgrade !== false, (signal) => {
+      const sent = { ...target, insecure: true, method, headers, signal, ...(body && { body }), ...upgrade };
+      return deliver(tunnels, agent, sent, { ingress, ...(isRepeat && { isRepeat }) }, contentLength(request.headers));
+    });
   };
 }

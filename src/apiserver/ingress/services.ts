@@ -1,11 +1,11 @@
-/** The ready endpoints of the Services that Ingresses name. */
+/** The ready endpoints of the Services that routes name. */
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { sum } from '../../util/counts.ts';
 import { allocate, spend } from '../../util/work-meter.ts';
 import { readyBackends } from '../proxy/ready-backends.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
-import { addUnhonored, isForController, type Unhonored } from './protections.ts';
+import { addUnhonored, isForController, type Unhonored, waivesProtections } from './protections.ts';
 
 /** Values of `appProtocol` that need HTTP/2. */
 const HTTP2 = /^(?:kubernetes\.io\/h2c|h2c?|http2|grpcs?)$/i;
@@ -17,8 +17,25 @@ const [PORT_STEPS, ENDPOINT_STEPS] = [10, 100];
 /** Estimated memory of a site, path, port, endpoint, pod or namespace in the routes. */
 export const ITEM_BYTES = 250;
 
+/** A table names what is in its own namespace by `NAME`, and anything else by `NAMESPACE/NAME`. */
+export const relativeName = (home: string, namespace: string, name: string): string =>
+  namespace === home ? name : `${namespace}/${name}`;
+
+export function absoluteName(home: string, relative: string): { namespace: string; name: string } {
+  const at = relative.indexOf('/');
+  return { namespace: at < 0 ? home : relative.slice(0, at), name: relative.slice(at + 1) };
+}
+
+export function byNamespace(home: string, relative: Iterable<string>): Map<string, string[]> {
+  const groups = Map.groupBy(
+    [...relative].map((one) => absoluteName(home, one)),
+    ({ namespace }) => namespace,
+  );
+  return new Map([...groups].map(([namespace, all]) => [namespace, all.map(({ name }) => name)]));
+}
+
 export interface Backend {
-  /** Empty for a resource backend. */
+  /** A {@link relativeName}. Empty for a resource backend. */
   service: string;
   /** A number or a name. */
   port: number | string;
@@ -30,6 +47,7 @@ export interface Endpoint {
   address: string;
   port: number;
   scheme: 'http' | 'https';
+  /** A {@link relativeName}. */
   pod: string;
   /** Of the pod. A slice that is written by hand may have none. */
   uid: string | undefined;
@@ -46,16 +64,25 @@ export interface ServiceSummary {
   isExternalName: boolean;
   hasClientAffinity: boolean;
   unhonored: Unhonored;
+  /** It waives its protections for the routes of other namespaces. */
+  servesUnprotected: boolean;
+  /** Policies select by them. */
+  labels: Readonly<Record<string, string>>;
   ports: ServicePort[];
 }
 
-/** By name. */
+/** By {@link relativeName}. */
 export type Services = Map<string, ServiceSummary>;
 
 const unsupported = (message: string): Problem => ({ reason: 'UnsupportedBackend', message });
 
 /** As in the Service proxy, only pods of the Service's namespace count. */
-export function portsOf(service: KubeObject, slices: readonly KubeObject[], serviceRange: string): ServicePort[] {
+export function portsOf(
+  service: KubeObject,
+  slices: readonly KubeObject[],
+  serviceRange: string,
+  home = text(service.metadata.namespace),
+): ServicePort[] {
   const searched = sum(slices.map(({ ports }) => 10 + objects(ports).length));
   return objects(at(service, 'spec', 'ports'))
     .filter(({ protocol = 'TCP' }) => protocol === 'TCP')
@@ -66,7 +93,9 @@ export function portsOf(service: KubeObject, slices: readonly KubeObject[], serv
       // Each port has its own list, so the endpoints multiply.
       spend(PORT_STEPS * searched + ENDPOINT_STEPS * all.length);
       allocate(ITEM_BYTES * (1 + all.length));
-      const ready = all.filter(({ target }) => target.kind === 'Pod' && target.namespace === namespace);
+      const ready = all.filter(
+        ({ target }) => target.kind === 'Pod' && target.namespace === namespace && !text(target.name).includes('/'),
+      );
       const problems = [
         ready.length < all.length &&
           `the Service "${name}" has endpoints that are not pods of its namespace, which get no requests`,
@@ -80,7 +109,7 @@ export function portsOf(service: KubeObject, slices: readonly KubeObject[], serv
           address,
           port,
           scheme,
-          pod: text(target.name),
+          pod: relativeName(home, text(namespace), text(target.name)),
           uid: text(target.uid) || undefined,
         });
       return {
@@ -96,6 +125,7 @@ export function summarizeService(
   service: KubeObject,
   slices: readonly KubeObject[],
   serviceRange = '',
+  home?: string,
 ): ServiceSummary {
   const unhonored: Unhonored = { problems: [], protections: [] };
   for (const entry of Object.entries(service.metadata.annotations ?? {}))
@@ -112,7 +142,9 @@ export function summarizeService(
     isExternalName: at(service, 'spec', 'type') === 'ExternalName',
     hasClientAffinity: at(service, 'spec', 'sessionAffinity') === 'ClientIP',
     unhonored,
-    ports: portsOf(service, slices, serviceRange),
+    servesUnprotected: waivesProtections(service),
+    labels: service.metadata.labels ?? {},
+    ports: portsOf(service, slices, serviceRange, home),
   };
 }
 

@@ -57,9 +57,11 @@ function resolveDots(path: string): string {
   return `/${kept.join('/')}`;
 }
 
+export const hasOneReading = (path: string): boolean => !DOT_SEGMENT.test(unescaped(path));
+
 /** Throws a page if servers would disagree on what the path names. */
 export function requireOneReading(path: string): void {
-  if (DOT_SEGMENT.test(unescaped(path)))
+  if (!hasOneReading(path))
     throw new Page(400, 'This path has a "." or ".." segment that servers read in different ways.');
 }
 

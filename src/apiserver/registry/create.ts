@@ -152,7 +152,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, '', object)));
   ctx.warnings.push(...simulationWarnings(ctx.config, resource, object));
-  if (isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, object)));
+  if (isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, resource, object)));
   if (isEnforceable(ctx, resource)) ctx.warnings.push(...(await enforcementWarnings(ctx)));
   await validate(
     ctx.plugins,

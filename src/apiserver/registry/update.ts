@@ -305,7 +305,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   const next = keepTimesOfNoop(old, object);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, subresource, next, old)));
   if (isChecked) ctx.warnings.push(...simulationWarnings(ctx.config, resource, next, old));
-  if (isChecked && isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, next)));
+  if (isChecked && isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, resource, next)));
   if (isChecked && isEnforceable(ctx, resource)) ctx.warnings.push(...(await enforcementWarnings(ctx)));
   const { shows = (shown: KubeObject) => shown } = update;
   if (!update.internal) await validate(ctx.plugins, attributesOf(scope, 'UPDATE', shows(next), shows(old)));

@@ -17,6 +17,7 @@ const EXACT = [
   '/gunwale/ingress/names',
   '/gunwale/ingress/links',
   '/gunwale/ingress/probes',
+  '/gunwale/ingress/routes',
   '/gunwale/webhooks',
   '/gunwale/webhooks/probes',
   '/gunwale/console/links',

@@ -23,6 +23,7 @@ import * as is from './controlled.ts';
 import { awaitingTerm, awaitsObjects } from './pod-warnings.ts';
 import { hasStopped } from './workload-triggers/attachments.ts';
 import { autoscalerTerms } from './workload-triggers/autoscaling.ts';
+import { gatewayTerms } from './workload-triggers/gateways.ts';
 import { healthTerms } from './workload-triggers/health.ts';
 import { isFromTemplate } from './workload-triggers/scheduler.ts';
 import { simulatedNodeTerms } from './workload-triggers/simulation.ts';
@@ -296,7 +297,11 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
 export const triggeredWork = (change: Change): WorkItem[] =>
   compact(triggers.get(groupKindOf(change.object))?.(change));
 
-export const triggerTerms = (object: KubeObject): string[] => [...healthTerms(object), ...termsOfKind(object)];
+export const triggerTerms = (object: KubeObject): string[] => [
+  ...healthTerms(object),
+  ...gatewayTerms(object),
+  ...termsOfKind(object),
+];
 
 function termsOfKind(object: KubeObject): string[] {
   if (groupKindOf(object) === '/Node')

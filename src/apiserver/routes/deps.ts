@@ -46,7 +46,7 @@ export interface AppDeps extends FilterDeps, Reporters {
   /** Absent where no agent can connect. */
   tunnels?: Tunnels;
   /** The one that serves visitors, so that probes share their limits. Absent where no agent can connect. */
-  edge?: () => Promise<Pick<IngressProxy, 'probe'>>;
+  edge?: () => Promise<Pick<IngressProxy, 'probe' | 'probeRoute'>>;
   /** In `system` only. */
   deployment?: Deployment;
   /** Sees the errors of all requests. */

@@ -89,6 +89,7 @@ const ROUTES: Readonly<Record<NonResourceRoute, Route>> = {
   '/gunwale/ingress': { confirm: passively, serve: { GET: ingress('serveIngressState') } },
   '/gunwale/ingress/names': { confirm: byQuorum, serve: { GET: ingress('serveIngressNames') } },
   '/gunwale/ingress/links': { serve: { POST: ingress('serveIngressLinks') } },
+  '/gunwale/ingress/routes': { confirm: byQuorum, serve: { GET: ingress('serveRouteReport') } },
   '/gunwale/ingress/probes': { confirm: byQuorum, serve: { GET: ingress('serveIngressProbes') } },
   '/gunwale/webhooks': { confirm: byQuorum, serve: { GET: webhooks('serveWebhooks') } },
   '/gunwale/webhooks/probes': { confirm: byQuorum, serve: { GET: webhooks('serveWebhookProbes') } },

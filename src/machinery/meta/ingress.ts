@@ -32,6 +32,8 @@ export interface IngressState {
 }
 
 export interface IngressNames {
+  /** Absent for an Ingress. A server of 0.4.0 ignores the kind that is asked for. */
+  kind?: ServedKind;
   /** `host` is the rule's, or empty. `origin` has the port. */
   names: { host: string; hostname: string; origin: string }[];
 }

@@ -1,7 +1,8 @@
-/** Warns the author of an Ingress of what the edge cannot honor. */
+/** Warns the author of an Ingress, HTTPRoute or Gateway of what the edge cannot honor. */
 
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { GATEWAY_GROUP } from '../../../machinery/meta/gateway.ts';
 import { ingressClassOf, isEdgeClass } from '../../../machinery/meta/ingress.ts';
 import { builtinRow, lookUp, lookUpAll, lookUpEach, namedAs } from '../../admission/lookup.ts';
 import { servedLabelOf } from '../../config/ingress-names.ts';
@@ -14,8 +15,10 @@ const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
 const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
 const services = builtinRow('v1', 'services');
 
+const REVIEWED = ['ingresses.networking.k8s.io', `httproutes.${GATEWAY_GROUP}`, `gateways.${GATEWAY_GROUP}`];
+
 export const isReviewed = ({ config }: RequestContext, { group, resource }: Resource): boolean =>
-  config.ingress !== 'off' && group === 'networking.k8s.io' && resource === 'ingresses';
+  config.ingress !== 'off' && REVIEWED.includes(`${resource}.${group}`);
 
 /** What the other Ingresses of the namespace do to this one. */
 async function sharedProblems(ctx: RequestContext, ingress: KubeObject): Promise<Problem[]> {
@@ -35,7 +38,7 @@ async function sharedProblems(ctx: RequestContext, ingress: KubeObject): Promise
   return problemsOf(name);
 }
 
-export async function ingressWarnings(ctx: RequestContext, ingress: KubeObject): Promise<string[]> {
+async function ingressProblems(ctx: RequestContext, ingress: KubeObject): Promise<Problem[]> {
   const { reviewIngress } = await import('../../ingress/review.ts');
   const installed = await lookUp(ctx, classes, '', ingressClassOf(ingress));
   const problems = await reviewIngress(ingress, installed, {
@@ -43,5 +46,12 @@ export async function ingressWarnings(ctx: RequestContext, ingress: KubeObject):
     slices: (namespace, name) => endpointSlicesOf(ctx.keyspace, { namespace, name }, { type: 'leader' }),
   });
   const shared = isEdgeClass(ingressClassOf(ingress), installed) ? await sharedProblems(ctx, ingress) : [];
-  return [...shared, ...problems].map(({ message }) => message);
+  return [...shared, ...problems];
+}
+
+export async function ingressWarnings(ctx: RequestContext, resource: Resource, object: KubeObject): Promise<string[]> {
+  const own = resource.group === GATEWAY_GROUP ? [] : await ingressProblems(ctx, object);
+  const hasGatewayApi = ctx.policy.bundle.resources.keys().some((one) => one.startsWith(`${GATEWAY_GROUP}/`));
+  const others = hasGatewayApi ? await (await import('./gateways.ts')).gatewayProblems(ctx, resource, object) : [];
+  return [...new Set([...own, ...others].map(({ message }) => message))];
 }

@@ -5,6 +5,7 @@ import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { type Change, edited, groupKindOf, inNamespace, isNew } from '../change.ts';
+import { gatewayTrigger } from './gateways.ts';
 
 export const ingressWork = (ingress: KubeObject): WorkItem => controllerWork('ingress', inNamespace(ingress));
 
@@ -18,7 +19,12 @@ export const hasEdgeNames = (ingress: KubeObject): boolean => ingressUrls(ingres
 
 const isEdited = (change: Change): boolean => edited(change, 'spec') || edited(change, 'metadata', 'annotations');
 
-export function ingressTrigger(change: Change, { ingress }: Config): WorkItem[] {
+export const ingressTrigger = (change: Change, config: Config): WorkItem[] => [
+  ...ownWork(change, config),
+  ...gatewayTrigger(change, config),
+];
+
+function ownWork(change: Change, { ingress }: Config): WorkItem[] {
   const { object, old } = change;
   const groupKind = groupKindOf(object);
   if (groupKind === 'networking.k8s.io/IngressClass')
@@ -28,7 +34,7 @@ export function ingressTrigger(change: Change, { ingress }: Config): WorkItem[] 
     groupKind === '/Service' &&
     ingress !== 'off' &&
     change.now !== undefined &&
-    (old === undefined || isEdited(change))
+    (old === undefined || isEdited(change) || edited(change, 'metadata', 'labels'))
   )
     return [controllerWork('ingress', inNamespace(object, ''))];
   if (groupKind !== 'networking.k8s.io/Ingress') return [];

@@ -1,0 +1,37 @@
+/** Warns the author of an HTTPRoute or Gateway of what the edge cannot honor, and that of an Ingress of what routes close. */
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { encodeStored } from '../../../machinery/codec/stored.ts';
+import { PLAIN_META } from '../../../protocol/storage/keyspace.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { closedIngresses } from '../../ingress/gateway/conflicts.ts';
+import { reviewGateways } from '../../ingress/gateway/gateway-review.ts';
+import { kindsOf, prefixOf } from '../../ingress/gateway/kinds.ts';
+import { isProblem, ReviewSource } from '../../ingress/gateway/review-source.ts';
+import { reviewRoutes } from '../../ingress/gateway/route-review.ts';
+import { keyOf } from '../../resources/keys.ts';
+import type { Problem } from '../../resources/pod-warnings.ts';
+
+export async function gatewayProblems(ctx: RequestContext, resource: Resource, object: KubeObject): Promise<Problem[]> {
+  const [{ namespace = '', name = '' }, kinds] = [object.metadata, kindsOf(ctx.policy.bundle)];
+  const routes = kinds.rows.get('httproutes');
+  const consistency = { type: 'leader' } as const;
+  if (resource.resource === 'ingresses') {
+    const request = routes && { prefix: prefixOf(routes, namespace), limit: 1, keysOnly: true, consistency };
+    if (!request || (await ctx.keyspace.list(request)).records.length === 0) return [];
+  }
+  const { managedFields: _, ...metadata } = object.metadata;
+  const { value, tag } = encodeStored({ ...object, metadata }, resource.custom ? 1 : 0);
+  const written = {
+    key: keyOf(resource, namespace, name),
+    value,
+    meta: { ...PLAIN_META, tag },
+    createRevision: 1,
+    modRevision: 1,
+  };
+  const source = new ReviewSource(ctx.keyspace, ctx.config, kinds, { consistency, written });
+  if (resource.resource === 'httproutes') return (await reviewRoutes(source, namespace, [object]))[0]!.problems;
+  if (resource.resource === 'gateways') return (await reviewGateways(source, namespace, [object]))[0]!.problems;
+  const compiled = await source.table(namespace);
+  return isProblem(compiled) ? [compiled] : (closedIngresses(compiled).get(name) ?? []);
+}
