@@ -2,6 +2,7 @@ import { changedPage } from '../../durable-objects/keyspace/changed-page.ts';
 import { policyPage } from '../../durable-objects/keyspace/list.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
+import { rangeOf } from '../../durable-objects/keyspace/storage.ts';
 import { type Cursor, Hub } from '../../durable-objects/keyspace/watch.ts';
 import { SharedEntries } from '../../durable-objects/replica/driver/writes/shared-entries.ts';
 import {
@@ -95,7 +96,9 @@ class Memory implements MemoryKeyspace {
       term: request.term,
       keysOnly: request.keysOnly ?? false,
     };
-    const { since, limit } = request;
+    const { since, limit, known } = request;
+    if (known !== undefined && this.#state.isUnchanged(known, rangeOf(request.prefix)))
+      return { ...this.#revisions(), records: [], more: false, unchanged: true };
     const changes = since && revision === undefined && limit === 0 ? changedPage(this.#state, query, since) : undefined;
     const page = changes ?? wholePage(this.#state, { ...query, since });
     const { policyRevision, revision: now } = this.#revisions();

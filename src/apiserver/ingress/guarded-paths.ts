@@ -39,7 +39,7 @@ type Group = Map<string, Guard>;
 export interface Guards {
   /** By {@link keyOf} a host. */
   byHost: Map<string, { groups: Map<string, Group>; index: RouteIndex<Group> }>;
-  /** The owners of guards, by the Services behind them. */
+  /** The owners of guards without a host, by the Services behind them. */
   byService: Map<string, Set<string>>;
   /** The hosts on which all paths of Ingresses are regular expressions. */
   regexHosts: Set<string>;
@@ -96,7 +96,7 @@ export function addGuards(guards: Guards, ingress: string, plan: Plan, labels: R
   }
   if (role === 'master') for (const host of labels.keys()) guards.parents.add(placeOf('minion', host, ''));
   if (protection === undefined) return;
-  addGuardedServices(guards, ingress, routes.flatMap(servicesBehind));
+  if (labels.has('')) addGuardedServices(guards, ingress, routes.flatMap(servicesBehind));
   const add = (host: string, route: Route | undefined): void =>
     addGuard(guards, host, labels.get(host), { ingress, protection, route });
   for (const route of plan.protectsHosts ? [] : plan.routes) add(route.host, route);
@@ -186,7 +186,9 @@ export function guardOf(
       if (level > 1 && tier[0] !== '' && route.http === undefined) return false;
       if (route.path === '') return matched.path === '';
       spend(route.path.length >> 2);
-      if (isMatchedTier && isException(matched, route, usesRegex)) return false;
+      // The guards of a route without a host are also found under its name, which comes earlier.
+      const isRival = isMatchedTier || (route.http !== undefined && route.host === matched.host);
+      if (isRival && isException(matched, route, usesRegex)) return false;
       const isCovered = route.path === matched.path || readings.some((reading) => covers(route, usesRegex, reading));
       return isCovered && meetsConditions(route, values);
     };

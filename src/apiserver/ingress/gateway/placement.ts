@@ -159,7 +159,7 @@ class Placer {
       addRoute(scope, host || (guards.isListener ? '' : hostlessKey(ingress)), one);
       if (protection) addGuard(guards, host, label, { ingress, protection, route: one });
       if (refusal) addGuard(guards, host, label, { ingress, protection: refusal, route: one, isRefusal: true });
-      if (protection ?? refusal) addGuardedServices(guards, ingress, servicesBehind(one));
+      if (host === '' && (protection ?? refusal)) addGuardedServices(guards, ingress, servicesBehind(one));
     }
     if (plan.hostProtection)
       addGuard(guards, host, label, { ingress, protection: plan.hostProtection, route: undefined });

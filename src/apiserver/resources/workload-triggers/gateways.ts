@@ -42,8 +42,9 @@ const namespacesIn = (change: Change, refsOf: (object: KubeObject) => ReturnType
 
 function routeWork(change: Change): WorkItem[] {
   const { namespace = '' } = change.object.metadata;
-  if (!isEdited(change))
-    return change.writer !== SERVER && differs(change, ownParentsOf) ? [gatewayStatusWork(namespace)] : [];
+  const hasLost = ownParentsOf(change.object).length < ownParentsOf(change.old).length;
+  const isTampered = hasLost || (change.writer !== SERVER && differs(change, ownParentsOf));
+  if (!isEdited(change)) return isTampered ? [gatewayStatusWork(namespace)] : [];
   // The route may no longer lead to the parents that it had.
   return [namespace, ...namespacesIn(change, (one) => objects(at(one, 'spec', 'parentRefs')))].map(inputsWork);
 }

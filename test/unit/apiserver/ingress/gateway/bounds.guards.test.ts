@@ -1,0 +1,210 @@
+import fc from 'fast-check';
+import { expect, test, vi } from 'vitest';
+import { Budget } from '../../../../../src/apiserver/ingress/budgets.ts';
+import { capturesOf, matchesWhole, requiredStartOf } from '../../../../../src/apiserver/ingress/patterns.ts';
+import { encodeStored } from '../../../../../src/machinery/codec/stored.ts';
+import { GATEWAY_GROUP } from '../../../../../src/machinery/meta/gateway.ts';
+import { PLAIN_META } from '../../../../../src/protocol/storage/keyspace.ts';
+import { PrefixTree } from '../../../../../src/util/prefix-tree.ts';
+import { userRegex } from '../../../../../src/util/user-regex.ts';
+import { ADMITS_ALL, EXTENSION, listener, on, RouteEdge, ruleOf, to } from '../../../../support/http-routes.ts';
+import { nginxAnnotations } from '../../../../support/ingress.ts';
+import { rule, useHeldClock } from '../../../../support/memory-edge.ts';
+
+useHeldClock();
+
+const HOST = 'a.example.com';
+const REFUSED = /^503 The Ingresses, HTTPRoutes and Gateways of this namespace are not served, because /;
+const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
+
+interface Stored {
+  namespace?: string;
+  annotations?: Record<string, string>;
+  spec: object;
+}
+
+/** Without the API, which would review the whole namespace for each. */
+async function store(routes: RouteEdge, kind: 'Ingress' | 'HTTPRoute', all: Stored[]): Promise<void> {
+  const [apiVersion, prefix] =
+    kind === 'Ingress' ? ['networking.k8s.io/v1', 'ingress'] : [`${GATEWAY_GROUP}/v1`, `${GATEWAY_GROUP}/httproutes`];
+  const operations = all.map(({ namespace = 'default', annotations, spec }) => {
+    const name = `x${crypto.randomUUID()}`;
+    const own = kind === 'Ingress' ? { ingressClassName: 'gunwale' } : { parentRefs: [{ name: 'gunwale' }] };
+    const object = { apiVersion, kind, metadata: { name, namespace, annotations }, spec: { ...own, ...spec } };
+    const { value, tag } = encodeStored(object, kind === 'Ingress' ? 0 : 1);
+    return {
+      type: 'put' as const,
+      key: `/registry/${prefix}/${namespace}/${name}`,
+      value,
+      meta: { ...PLAIN_META, tag },
+    };
+  });
+  await routes.edge.app.keyspace.propose({ conditions: [], operations });
+  vi.advanceTimersByTime(2_000);
+}
+
+async function stepsOf(routes: RouteEdge, url: string): Promise<number> {
+  const options = { headers: { 'x-env': 'prod', 'x-tenant': 'own' } };
+  expect(await routes.reached(url, options)).toBe('web');
+  using compute = vi.spyOn(Budget.prototype, 'compute');
+  await routes.edge.visit(url, options);
+  expect(compute).toHaveBeenCalledOnce();
+  return 10_000_000 - compute.mock.calls[0]![0].steps;
+}
+
+test('the work of a visit does not grow with the routes that it does not match', async () => {
+  const routes = await RouteEdge.start();
+  const annotations = nginxAnnotations({ 'auth-type': 'basic' });
+  const headersOf = (i: number) => [
+    { name: 'x-env', value: 'prod' },
+    { name: 'x-tenant', value: `${i}` },
+  ];
+  const add = async (from: number, count: number): Promise<void> => {
+    const each = (make: (i: number) => Stored) => times(count, (i) => make(from + i));
+    await store(routes, 'Ingress', [
+      ...each((i) => ({ spec: { rules: [rule(HOST, `/open${i}`), rule('', '/')] } })),
+      ...each((i) => ({
+        annotations,
+        spec: { rules: [rule(HOST, `/v1.0/locked${i} Prefix s${i}`), rule('', `/ Prefix s${i}`)] },
+      })),
+      ...each((i) => ({
+        annotations: nginxAnnotations({ 'use-regex': 'true' }),
+        spec: { rules: [rule(HOST, `/re${i}(/|$)(.*) ImplementationSpecific`)] },
+      })),
+    ]);
+    const rulesOf = (i: number) => [
+      ruleOf(on('/', { headers: headersOf(i) })),
+      ruleOf(`/p${i}/.* RegularExpression`),
+      ruleOf(`/no${i}`, 'web', { filters: [EXTENSION] }),
+    ];
+    await store(
+      routes,
+      'HTTPRoute',
+      each((i) => ({ spec: { hostnames: [HOST], rules: rulesOf(i) } })),
+    );
+  };
+  const all = [
+    await routes.route('named', { hostnames: [HOST] }),
+    await routes.route('hostless'),
+    await routes.edge.ingress('hostless'),
+  ];
+  const measure = async () => [
+    await stepsOf(routes, `${all[0]!.url}/page`),
+    await stepsOf(routes, all[1]!.url),
+    await stepsOf(routes, all[2]!.url),
+  ];
+  await add(0, 3);
+  const few = await measure();
+  await add(3, 100);
+  expect([Math.min(...few) > 0, await measure()]).toEqual([true, few]);
+});
+
+test('a table is planned again only when its own objects change, and a refresh transfers no record', async () => {
+  const routes = await RouteEdge.start();
+  await routes.edge.namespace('team');
+  const { url } = await routes.gateway('shared', { listeners: [listener('http', ADMITS_ALL)] });
+  const parentRefs = [{ name: 'shared', namespace: 'default' }];
+  await routes.route('web', { namespace: 'team', parentRefs });
+  expect(await routes.reached(url)).toBe('web');
+  const visit = async () => {
+    vi.advanceTimersByTime(2_000);
+    using decodings = vi.spyOn(TextDecoder.prototype, 'decode');
+    using list = vi.spyOn(routes.edge.app.keyspace, 'list');
+    await routes.edge.visit(url);
+    const planned = decodings.mock.results.filter(({ value }) => value.startsWith('{"kind":"HTTPRoute"')).length;
+    return { planned, transferred: list.mock.settledResults.flatMap(({ value }) => value.records).length };
+  };
+  expect(await visit()).toEqual({ planned: 0, transferred: 0 });
+  await store(routes, 'HTTPRoute', [{ namespace: 'team', spec: {} }]);
+  await routes.edge.call('PATCH', '/apis/discovery.k8s.io/v1/namespaces/team/endpointslices/web', { endpoints: [] });
+  expect([(await visit()).planned, await routes.reached(url)]).toEqual([0, 503]);
+  await store(routes, 'HTTPRoute', [{ namespace: 'team', spec: { parentRefs } }]);
+  expect((await visit()).planned).toBe(2);
+});
+
+const long = {
+  matches: times(8, (i) => on(`/${i}`, { headers: times(16, (j) => ({ name: `h${j}`, value: 'a'.repeat(4_096) })) })),
+};
+
+test.each<[string, Stored[]]>([
+  [
+    'they exceed 5000 hosts, paths and matches',
+    times(3, () => ({
+      spec: {
+        hostnames: times(16, (i) => `h${i}.test`),
+        rules: times(2, () => ({ matches: times(64, (i) => on(`/${i}`)) })),
+      },
+    })),
+  ],
+  ['the specs of its HTTPRoutes exceed 2 MiB', times(4, () => ({ spec: { rules: [long] } }))],
+  [
+    'its routes, backends and policies are in more than 16 namespaces',
+    [{ spec: { rules: [{ backendRefs: times(16, (i) => to('web', { namespace: `n${i}` })) }] } }],
+  ],
+])('a table is refused whole if %s', async (cause, many) => {
+  const routes = await RouteEdge.start();
+  const { url } = await routes.route('web');
+  await store(routes, 'HTTPRoute', many);
+  expect((await routes.edge.page(url)).replace(REFUSED, '')).toBe(`${cause}.`);
+  expect((await routes.create('HTTPRoute', 'late', { parentRefs: [{ name: 'gunwale' }] })).warnings).toContain(cause);
+});
+
+test('routes that a Gateway does not admit count for none of its limits', async () => {
+  const routes = await RouteEdge.start();
+  const allowedRoutes = {
+    namespaces: { from: 'Selector', selector: { matchLabels: { 'kubernetes.io/metadata.name': 'default' } } },
+  };
+  const { url } = await routes.gateway('own', { listeners: [listener('http', { allowedRoutes })] });
+  const parentRefs = [{ name: 'own', namespace: 'default' }];
+  await routes.route('web', { parentRefs });
+  for (let i = 0; i < 7; i++)
+    await store(routes, 'HTTPRoute', [{ namespace: 'stranger', spec: { parentRefs, rules: [long, long] } }]);
+  expect(await routes.reached(url)).toBe('web');
+});
+
+test('the index leaves out no pattern that matches', () => {
+  const parts = [
+    '/',
+    'a',
+    'B',
+    '.',
+    '*',
+    '+',
+    '?',
+    '|',
+    '(',
+    ')',
+    '(?:',
+    '(?i)',
+    '[',
+    ']',
+    '[^',
+    '\\',
+    '\\Q',
+    '\\E',
+    '{0}',
+    '^',
+    '$',
+    'é',
+  ];
+  const textOf = (some: string[], maxLength: number) =>
+    fc.array(fc.constantFrom(...some), { maxLength }).map((all) => all.join(''));
+  const paths = ['', ...['/', 'a', 'b', 'B', 'É'].flatMap((one) => [one, `/${one}`, `${one}a`, `/a${one}`])];
+  const check = (pattern: string): void => {
+    const matches = (path: string): boolean => capturesOf(pattern, path) !== undefined || matchesWhole(pattern, path);
+    const isValid = typeof userRegex(`(?:${pattern})`) !== 'string';
+    const start = requiredStartOf(pattern).toLowerCase();
+    expect(paths.filter((path) => isValid && !path.toLowerCase().startsWith(start) && matches(path))).toEqual([]);
+  };
+  const examples = ['/a*', '/a|b', '/a(?i)*', '/a)|(b', '/a[(]|b', '/a\\Q\\E*', '/a[](]|b', '/a\\(|b', '/é'].map(
+    (one): [string] => [one],
+  );
+  fc.assert(fc.property(textOf(parts, 7), check), { numRuns: 500, examples });
+  expect(['/api(/|$)(.*)', '^/v1.0', '/files?'].map(requiredStartOf)).toEqual(['/api', '/v1', '/file']);
+  const findsPrefixes = (keys: string[], text: string): void => {
+    const tree = new PrefixTree<string>();
+    for (const key of keys) tree.obtain(key, () => key);
+    expect([...tree.along(text)]).toEqual([...new Set(keys)].filter((key) => text.startsWith(key)).sort());
+  };
+  fc.assert(fc.property(fc.array(textOf(['a', 'b'], 5)), textOf(['a', 'b'], 6), findsPrefixes));
+});
