@@ -66,6 +66,12 @@ export async function listKind(
   return row ? reader.list({ prefix: prefixOf(row, namespace) }) : [];
 }
 
+/** The edge keeps this function and the one of `foreignFilter`, so they must not close over the reader. */
+const admitting =
+  (home: string, selected: ReadonlyMap<Listener, ReadonlySet<string>>): Parents['admits'] =>
+  (listener, namespace) =>
+    selected.get(listener)?.has(namespace) ?? (listener.from === 'All' || namespace === home);
+
 async function readAdmitted(reader: RecordReader, home: string, listeners: Listener[]): Promise<Parents['admits']> {
   const selectors = Map.groupBy(
     listeners.filter(({ from }) => Array.isArray(from)),
@@ -83,8 +89,7 @@ async function readAdmitted(reader: RecordReader, home: string, listeners: Liste
     for (const listener of same) selected.set(listener, names);
   };
   await Promise.all([...selectors].slice(0, MAX_SELECTORS).map(read));
-  return (listener, namespace) =>
-    selected.get(listener)?.has(namespace) ?? (listener.from === 'All' || namespace === home);
+  return admitting(home, selected);
 }
 
 export async function readParents(reader: RecordReader, kinds: GatewayKinds, namespace: string): Promise<Parents> {
@@ -108,7 +113,7 @@ export async function readParents(reader: RecordReader, kinds: GatewayKinds, nam
 }
 
 /** Whether a stored object may refer to a namespace. It decodes nothing. */
-export const mentions = ({ value }: StoredRecord, namespace: string): boolean =>
+const mentions = ({ value }: StoredRecord, namespace: string): boolean =>
   Buffer.from(value.buffer, value.byteOffset, value.length).includes(`"namespace":"${namespace}"`);
 
 /** A route of a namespace that is not admitted counts for no limit, so it cannot close the Gateway. */
@@ -124,7 +129,6 @@ async function readForeign(
   return reader.list({ prefix: prefixOf(row), keeps: foreignFilter(prefixOf(row), home, listeners, admits) });
 }
 
-/** The edge keeps this function, so it must not close over the reader. */
 const foreignFilter =
   (prefix: string, home: string, listeners: Listener[], admits: Parents['admits']) =>
   (record: StoredRecord): boolean => {

@@ -113,7 +113,7 @@ export const guards: Guard[] = [
   {
     guard: 'a forwarded visit reserves its head',
     file: 'src/apiserver/ingress/index.ts',
-    find: 'HEAD_COPIES * (headLength + expanded)',
+    find: 'HEAD_COPIES * (Math.max(headLength, filtered) + expanded)',
     replace: 'expanded',
     test: `${BUDGETS} > open visits hold memory up to a share, which leaves room for other Ingresses and the API`,
   },
@@ -210,7 +210,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a namespace has a limit of hosts and paths',
-    file: 'src/apiserver/ingress/route-records.ts',
+    file: 'src/apiserver/ingress/table.ts',
     find: 'count > MAX_RULES',
     replace: 'false',
     test: `${BUDGETS} > a namespace with too many paths is refused, and its author is warned`,
@@ -239,14 +239,14 @@ export const guards: Guard[] = [
   {
     guard: "a namespace's records are reserved",
     file: 'src/apiserver/ingress/route-records.ts',
-    find: '        this.#budget.reserve(more, this.#end.signal);\n',
+    find: '    this.#options.budget?.reserve(more, this.#end.signal);\n',
     replace: '',
     test: `${BUDGETS} > a namespace with too many bytes is read under the budget, refused, and not read for each request`,
   },
   {
     guard: "a namespace's records are released",
     file: 'src/apiserver/ingress/routes.ts',
-    find: '      holder.release();\n',
+    find: '      reader.release();\n',
     replace: '',
     test: `${BUDGETS} > a namespace with too many bytes is read under the budget, refused, and not read for each request`,
   },
@@ -260,22 +260,22 @@ export const guards: Guard[] = [
   {
     guard: 'unchanged routes are not planned again',
     file: 'src/apiserver/ingress/routes.ts',
-    find: 'previous?.version === versionWith(early[0])',
-    replace: 'false',
+    find: 'known && reader.isCurrent(known.sources)',
+    replace: 'known && false',
     test: `${BUDGETS} > routes are planned again only after a change`,
   },
   {
     guard: 'a changed EndpointSlice takes effect',
     file: 'src/apiserver/ingress/routes.ts',
-    find: 'previous.slicesVersion === slicesVersion',
+    find: 'known && reader.isCurrent(known.slices)',
     replace: 'true',
     test: `${BUDGETS} > routes are planned again only after a change`,
   },
   {
     guard: "a Service's new protection takes effect",
     file: 'src/apiserver/ingress/routes.ts',
-    find: '[records, classes, read]',
-    replace: '[records, classes]',
+    find: 'query.prefix.startsWith(SLICES)',
+    replace: 'query.selector !== undefined',
     test: `${BUDGETS} > routes are planned again only after a change`,
   },
   {
@@ -323,7 +323,7 @@ export const guards: Guard[] = [
   {
     guard: "a host's names count as work",
     file: 'src/apiserver/ingress/rules.ts',
-    find: '  spend(HOST_STEPS * ruleHostsOf(object).length);\n',
+    find: '  spend(HOST_STEPS * sites.length);\n',
     replace: '',
     test: `${BUDGETS} > each host, path, protection and endpoint counts as work`,
   },

@@ -12,14 +12,14 @@ export const guards: Guard[] = [
   },
   {
     guard: "a canary does not lift its primary's protection",
-    file: 'src/apiserver/ingress/index.ts',
+    file: 'src/apiserver/ingress/decision.ts',
     find: 'new Set([primary, match])',
     replace: '[match]',
     test: `${CANARIES} > a minion without its master stays closed for the requests that the canary takes`,
   },
   {
     guard: "a probe reaches neither its Ingress's canary nor its primary",
-    file: 'src/apiserver/ingress/index.ts',
+    file: 'src/apiserver/ingress/decision.ts',
     find: 'toCanary ?? choosesCanary',
     replace: 'choosesCanary',
     test: `${CANARIES} > a probe goes to its own Ingress's side, whatever the weight`,
@@ -41,8 +41,8 @@ export const guards: Guard[] = [
   {
     guard: "a canary's link opens only its own paths without a host",
     file: 'src/apiserver/ingress/rules.ts',
-    find: 'site.hostless?.has(route)',
-    replace: 'site.hostless',
+    find: `(owner: string): string => \` \${owner}\``,
+    replace: "(_owner: string): string => ' '",
     test: `${CANARIES} > a canary's name opens no other path that its primary has without a host`,
   },
   {

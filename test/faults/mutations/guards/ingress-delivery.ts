@@ -33,16 +33,16 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a changed pod is read again',
-    file: 'src/apiserver/ingress/routes.ts',
-    find: 'revisions?.get(name) === revision',
-    replace: 'revisions?.has(name)',
+    file: 'src/apiserver/ingress/pods.ts',
+    find: 'revisions.get(name) === revision',
+    replace: 'revisions.has(name)',
     test: `${DELIVERY} > a pod that has finished gets no request`,
   },
   {
     guard: 'changed records are planned again',
     file: 'src/apiserver/ingress/route-records.ts',
-    find: `\`\${key} \${modRevision}\``,
-    replace: 'key',
+    find: `\${record.key} \${record.modRevision},`,
+    replace: `\${record.key},`,
     test: `${DELIVERY} > a pod that has another address gets no request`,
   },
   {
@@ -117,7 +117,7 @@ export const guards: Guard[] = [
   },
   {
     guard: "only the edge's classes are served",
-    file: 'src/apiserver/ingress/route-records.ts',
+    file: 'src/apiserver/ingress/table.ts',
     find: '!isEdgeClass(ingressClassOf(ingress), byName.get(ingressClassOf(ingress)))',
     replace: 'false',
     test: `${DELIVERY} > an Ingress of another class is not served`,

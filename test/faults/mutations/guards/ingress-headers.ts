@@ -6,9 +6,9 @@ const INGRESS_DEPLOYMENT = 'test/unit/deployment/ingress.test.ts';
 export const guards: Guard[] = [
   {
     guard: "variables read the pod's headers",
-    file: 'src/apiserver/ingress/index.ts',
+    file: 'src/apiserver/ingress/decision.ts',
     find: '{ ...given, target }]',
-    replace: '{ ...given, target, headers: Object.fromEntries((found as Admitted).request.headers) }]',
+    replace: '{ ...given, target, headers: Object.fromEntries(question.request.headers) }]',
     test: `${HEADERS} > variables see no credential and no forged header`,
   },
   {
@@ -168,7 +168,7 @@ export const guards: Guard[] = [
   {
     guard: 'a pod sets no reserved or disguised cookie',
     file: 'src/apiserver/ingress/index.ts',
-    find: '    dropForeignCookies(passed.headers);\n',
+    find: '    dropForeignCookies(response.headers);\n',
     replace: '',
     test: `${HEADERS} > a pod sets no disguised or reserved cookie`,
   },
@@ -230,7 +230,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'slashes are merged for the pod if that chose the rule',
-    file: 'src/apiserver/ingress/index.ts',
+    file: 'src/apiserver/ingress/decision.ts',
     find: 'isSame ? target :',
     replace: 'true ? target :',
     test: `${HEADERS} > the pod gets the path that was matched`,

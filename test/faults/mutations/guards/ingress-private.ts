@@ -188,8 +188,8 @@ export const guards: Guard[] = [
   {
     guard: 'a namespace is compared by its name, not its hash',
     file: 'src/apiserver/ingress/private.ts',
-    find: '(await find(sender))?.routes.namespace === own.routes.namespace',
-    replace: 'true',
+    find: 'other?.routes.namespace !== own.routes.namespace',
+    replace: 'other === undefined',
     test: `${PRIVATE} > a namespace with the same hash passes no preflight, and cannot call with the link`,
   },
   {
@@ -300,7 +300,7 @@ export const guards: Guard[] = [
   {
     guard: "an Ingress's names take the right to read it",
     file: 'src/apiserver/routes/ingress.ts',
-    find: "verb: 'get', group: SUBJECT.group, resource: SUBJECT.name, namespace, name",
+    find: "verb: 'get', group: subject.group, resource: subject.name, namespace, name",
     replace: "verb: 'get', resource: 'services', namespace: 'default'",
     test: `${PRIVATE} > a link and a name take a permission in their namespace`,
   },

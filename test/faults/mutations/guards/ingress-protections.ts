@@ -6,7 +6,7 @@ const INGRESSES_CONTROLLERS = 'test/unit/controllers/ingresses.test.ts';
 export const guards: Guard[] = [
   {
     guard: 'a public cluster does not serve a protected Ingress',
-    file: 'src/apiserver/ingress/index.ts',
+    file: 'src/apiserver/ingress/decision.ts',
     find: 'if (isPublic) require',
     replace: 'if (false) require',
     test: `${PROTECTIONS} > the edge, the warning and the report agree on its own annotation`,
@@ -42,15 +42,15 @@ export const guards: Guard[] = [
   {
     guard: 'an equal path is no exception to a protection',
     file: 'src/apiserver/ingress/guarded-paths.ts',
-    find: 'rankOf(matched) > rankOf(guarded)',
-    replace: 'rankOf(matched) >= rankOf(guarded)',
+    find: 'depthOf(matched) > depthOf(guarded)',
+    replace: 'depthOf(matched) >= depthOf(guarded)',
     test: `${PROTECTIONS} > the edge, the warning and the report agree on the same path`,
   },
   {
     guard: "a waiver does not open another Ingress's protection",
     file: 'src/apiserver/ingress/rules.ts',
-    find: 'own ?? (match && guardOf',
-    replace: 'own ?? (match?.route.options.servesUnprotected ? undefined : match && guardOf',
+    find: 'const protection = own ?? (match && guardOf',
+    replace: 'const protection = own ?? (match?.route.options.servesUnprotected ? undefined : match && guardOf',
     test: `${PROTECTIONS} > the edge, the warning and the report agree on the same path`,
   },
   {
@@ -105,15 +105,15 @@ export const guards: Guard[] = [
   {
     guard: 'rules without a host that share a Service share protections',
     file: 'src/apiserver/ingress/guarded-paths.ts',
-    find: ' || guard.services.has(matched.backend.service)',
+    find: '    if (owner !== undefined) return group.get(owner);\n',
     replace: '',
     test: `${PROTECTIONS} > the edge, the warning and the report agree on a server snippet without a host`,
   },
   {
     guard: "a wildcard's protection holds for what falls past it",
     file: 'src/apiserver/ingress/guarded-paths.ts',
-    find: 'hosts[0] ? [wildcardOf(hosts[0])] : []',
-    replace: '[] as string[]',
+    find: 'wildcardsOf(hosts[0]!).map((wildcard) => [wildcard])',
+    replace: '([] as string[][])',
     test: `${PROTECTIONS} > the edge, the warning and the report agree on a wildcard before the default backend`,
   },
   {
@@ -133,8 +133,8 @@ export const guards: Guard[] = [
   {
     guard: 'a protected path is a pattern if its host has one',
     file: 'src/apiserver/ingress/guarded-paths.ts',
-    find: 'isPattern && capturesOf',
-    replace: 'false && capturesOf',
+    find: 'isPatternIn(route, usesRegex) && pathCaptures',
+    replace: 'false && pathCaptures',
     test: `${PROTECTIONS} > the edge, the warning and the report agree on a longer pattern`,
   },
   {
@@ -147,7 +147,7 @@ export const guards: Guard[] = [
   {
     guard: 'a protection holds for its generated name',
     file: 'src/apiserver/ingress/guarded-paths.ts',
-    find: `, \`.\${labels.get(host) ?? ''}\``,
+    find: `, \`.\${label ?? ''}\``,
     replace: '',
     test: `${PROTECTIONS} > a protection holds for a rule that has the protected Ingress's generated name`,
   },

@@ -21,7 +21,7 @@ export const guards: Guard[] = [
   {
     guard: 'a probe stays in its namespace',
     file: 'src/apiserver/ingress/index.ts',
-    find: 'found.routes.namespace !== ingress.metadata.namespace',
+    find: 'found.routes.namespace !== namespace',
     replace: 'false',
     test: 'test/unit/apiserver/ingress/private.guards.test.ts > a namespace with the same hash cannot probe the Ingress whose name it claims',
   },
@@ -63,7 +63,7 @@ export const guards: Guard[] = [
   {
     guard: 'a request that has ended goes to no further pod',
     file: 'src/apiserver/ingress/sender.ts',
-    find: 'if (signal.aborted)',
+    find: 'if (ended.aborted)',
     replace: 'if (false)',
     test: `${INGRESS} > probes wait side by side, and end with 504 after 10 s`,
   },

@@ -284,6 +284,9 @@ test('on a Gateway, a protected route without hostnames closes its path for the 
   const { url } = await routes.gateway('own', { listeners: [listener('http', ADMITS_ALL)] });
   const parentRefs = [{ name: 'own' }];
   await routes.route('admin', { parentRefs, annotations: PLUGIN, rules: [ruleOf('/admin', 'admin')] });
-  await routes.route('open', { parentRefs, rules: [ruleOf('/'), ruleOf('/[a-z]{5} RegularExpression')] });
+  await routes.route('open', {
+    parentRefs,
+    rules: [ruleOf('/'), ruleOf('/[a-z]{5} RegularExpression'), ruleOf('/admin')],
+  });
   expect(await routes.reachedAll(url, '/', '/admin', '/admin;a')).toEqual(['web', 403, 403]);
 });
