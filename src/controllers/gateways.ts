@@ -7,7 +7,7 @@ import { type GatewayKinds, kindsAmong } from '../apiserver/ingress/gateway/kind
 import { isProblem, ReviewSource } from '../apiserver/ingress/gateway/review-source.ts';
 import { parentNamespacesOf, reviewRoutes } from '../apiserver/ingress/gateway/route-review.ts';
 import type { Problem } from '../apiserver/resources/pod-warnings.ts';
-import { gatewayStatusWork } from '../apiserver/resources/workload-triggers/gateways.ts';
+import { allGatewaysWork, gatewayStatusWork } from '../apiserver/resources/workload-triggers/gateways.ts';
 import { at, condition, objects, text } from '../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
@@ -105,6 +105,9 @@ export async function followGatewayInputs(cluster: ControllerClient, changed: st
   const { rows } = await kindsIn(cluster);
   const [routes, gateways] = [rows.get('httproutes'), rows.get('gateways')];
   if (routes === undefined && gateways === undefined) return;
+  const classes = rows.get('gatewayclasses');
+  // A release that served no routes has left neither the class nor any status.
+  if (classes && (await cluster.get(classes, '', GATEWAY_CLASS)) === undefined) await cluster.enqueue([allGatewaysWork]);
   const [tables, users] = [new Set([changed]), new Map<string, Set<string>>()];
   const visitRoute = (route: KubeObject): void => {
     const own = route.metadata.namespace!;
