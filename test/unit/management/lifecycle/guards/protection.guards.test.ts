@@ -12,6 +12,7 @@ import { withSpec } from '../../../../../src/management/lifecycle/runs/spec-sett
 import { requireProtections } from '../../../../../src/management/settings/guards.ts';
 import { settingsStatus } from '../../../../../src/management/settings/status.ts';
 import { steps } from '../../../../../src/management/steps.ts';
+import { adminToken } from '../support.ts';
 import { SharedDeployment } from './shared-deployment.ts';
 import { HOUR, storeUnchecked } from './support.ts';
 
@@ -96,7 +97,7 @@ describe('deletion protection', () => {
   });
 
   test('takes the CRDs of gatewayApi for unused, and no other CRD without a manager', async () => {
-    const tenant = await d.provision('a', { ...PROTECTED, settings: { gatewayApi: true } });
+    const tenant = await d.provision('a', { ...PROTECTED, settings: { ...adminToken('admin'), gatewayApi: true } });
     const managed = { deployment: m.deployment, cluster: await d.read('a'), tenant };
     expect(await restoreRejection(managed, { isClone: true } as never)).toBeUndefined();
     const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
