@@ -107,7 +107,8 @@ export async function followGatewayInputs(cluster: ControllerClient, changed: st
   if (routes === undefined && gateways === undefined) return;
   const classes = rows.get('gatewayclasses');
   // A release that served no routes has left neither the class nor any status.
-  if (classes && (await cluster.get(classes, '', GATEWAY_CLASS)) === undefined) await cluster.enqueue([allGatewaysWork]);
+  if (classes && (await cluster.get(classes, '', GATEWAY_CLASS)) === undefined)
+    await cluster.enqueue([allGatewaysWork]);
   const [tables, users] = [new Set([changed]), new Map<string, Set<string>>()];
   const visitRoute = (route: KubeObject): void => {
     const own = route.metadata.namespace!;

@@ -1,6 +1,6 @@
 /** Chooses the route of a request among the Ingresses and HTTPRoutes of a namespace. */
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { ruleHostsOf, type ServedKind } from '../../machinery/meta/ingress.ts';
+import { isGeneratedHost, ruleHostsOf, type ServedKind } from '../../machinery/meta/ingress.ts';
 import { spend } from '../../util/work-meter.ts';
 import { labelOf, servedLabelOf } from '../config/ingress-names.ts';
 import type { Merged, Served } from './canaries.ts';
@@ -96,13 +96,14 @@ export function addSites(
   sites: Omit<Site, 'isClaimed'>[],
 ): Map<string, string> {
   spend(HOST_STEPS * sites.length);
-  const [labels, hostless] = [new Map<string, string>(), labelOf(uid, object, '')];
+  const labels = new Map<string, string>();
   for (const one of sites) {
-    const [site, label] = [{ ...one, isClaimed: false }, servedLabelOf(uid, object, one.host)];
-    const isClaimed = label !== hostless;
+    const [site, derived] = [{ ...one, isClaimed: false }, labelOf(uid, object, one.host)];
+    const label = isGeneratedHost(site.host) ? servedLabelOf(uid, object, site.host) : derived;
+    const isClaimed = label !== derived && label !== labelOf(uid, object, '');
     if (!isClaimed || !rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed });
     // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
-    rules.sites.set(labelOf(uid, object, site.host), site);
+    rules.sites.set(derived, site);
     rules.labels.set(site.ingress, labels.set(site.host, label));
   }
   return labels;

@@ -234,7 +234,7 @@ test('the report and the probes show a caller only what it may read', async () =
 test("a route's probes reach each of its weighted backends with a GET, and no other route's", async () => {
   const routes = await RouteEdge.start('private');
   await routes.services('canary', 'idle', 'beta', 'writer', 'hidden');
-  await routes.route('older', { hostnames: ['a.test'], rules: [ruleOf('/taken')] });
+  await routes.route('older', { hostnames: ['a.test'], rules: [ruleOf('/taken', 'idle')] });
   const split = { backendRefs: [to('web', { weight: 999 }), to('canary'), to('idle', { weight: 0 })] };
   const beta = ruleOf(
     on('/b', { headers: [{ name: 'x-beta', value: '1' }], queryParams: [{ name: 'v', value: '2' }] }),

@@ -44,7 +44,7 @@ async function store(routes: RouteEdge, kind: 'Ingress' | 'HTTPRoute', all: Stor
 }
 
 async function stepsOf(routes: RouteEdge, url: string): Promise<number> {
-  const options = { headers: { 'x-env': 'prod', 'x-tenant': 'own' } };
+  const options = { headers: { 'x-env': 'prod', 'x-tenant': 'own', 'x-zone': 'eu' } };
   expect(await routes.reached(url, options)).toBe('web');
   using compute = vi.spyOn(Budget.prototype, 'compute');
   await routes.edge.visit(url, options);
@@ -58,6 +58,7 @@ test('the work of a visit does not grow with the routes that it does not match',
   const headersOf = (i: number) => [
     { name: 'x-env', value: 'prod' },
     { name: 'x-tenant', value: `${i}` },
+    { name: 'x-zone', value: 'eu' },
   ];
   const add = async (from: number, count: number): Promise<void> => {
     const each = (make: (i: number) => Stored) => times(count, (i) => make(from + i));

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
 import { GATEWAY_GROUP } from '../../../../../src/machinery/meta/gateway.ts';
 import {
   ADMITS_ALL,
@@ -12,6 +13,7 @@ import {
   to,
 } from '../../../../support/http-routes.ts';
 import { rule, useHeldClock } from '../../../../support/memory-edge.ts';
+import { viewOf } from '../../../../support/view.ts';
 
 useHeldClock();
 
@@ -236,6 +238,7 @@ test("an isolate that has missed a policy's CRD finds it at its first read", asy
   ];
   const { value, meta } = (await keyspace.get([key], { type: 'linearizable' })).records[0]!;
   await routes.edge.store(key);
+  await currentPolicy(routes.edge.config.tenant.uid, viewOf(keyspace));
   // As another isolate would.
   await keyspace.propose({ conditions: [], operations: [{ type: 'put', key, value, meta }] });
   expect(await routes.reached(url)).toBe(403);
