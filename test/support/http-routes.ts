@@ -1,6 +1,6 @@
 /** HTTPRoutes and Gateways for a {@link MemoryEdge}. */
 import { gatewayDefinitions } from '../../src/apiserver/bootstrap/gateway-definitions.ts';
-import type { KubeObject } from '../../src/machinery/api/object.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
 import {
   GATEWAY_GROUP,
   GATEWAY_RESOURCES,
@@ -22,7 +22,7 @@ export const looseDefinition = (
   group: string,
   kind: string,
   plural: string,
-  schema: object = ANY,
+  schema: JsonObject = ANY,
   scope = 'Namespaced',
 ) => ({
   metadata: { name: `${plural}.${group}`, annotations: { 'api-approved.kubernetes.io': 'unapproved, for tests' } },
@@ -36,21 +36,21 @@ export const looseDefinition = (
   },
 });
 
-export const looseDefinitions = () =>
+const looseDefinitions = () =>
   GATEWAY_RESOURCES.map((plural, i) =>
     looseDefinition(GATEWAY_GROUP, KINDS[i]!, plural, ANY, i === 0 ? 'Cluster' : 'Namespaced'),
   );
 
-export const to = (name: string, more: object = {}) => ({ name, port: 80, ...more });
+export const to = (name: string, more: JsonObject = {}) => ({ name, port: 80, ...more });
 
 /** A path is `VALUE [TYPE]`. */
-export function on(path: string, more: object = {}) {
+export function on(path: string, more: JsonObject = {}) {
   const [value, type] = path.split(' ');
   return { path: { value, ...(type && { type }) }, ...more };
 }
 
 /** A rule with one match, and one Service. */
-export const ruleOf = (match: string | object, service = 'web', more: object = {}) => ({
+export const ruleOf = (match: string | JsonObject, service = 'web', more: JsonObject = {}) => ({
   matches: [typeof match === 'string' ? on(match) : match],
   backendRefs: [to(service)],
   ...more,
@@ -61,7 +61,7 @@ export const EXTENSION = {
   extensionRef: { group: 'traefik.io', kind: 'Middleware', name: 'auth' },
 };
 
-export const listener = (name: string, more: object = {}) => ({
+export const listener = (name: string, more: JsonObject = {}) => ({
   name,
   ...(name.startsWith('https') ? { protocol: 'HTTPS', port: 443 } : { protocol: 'HTTP', port: 80 }),
   ...more,

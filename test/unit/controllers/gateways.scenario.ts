@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { gatewayDefinitions } from '../../../src/apiserver/bootstrap/gateway-definitions.ts';
 import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
+import type { JsonObject } from '../../../src/machinery/api/object.ts';
 import { GATEWAY_CONTROLLER, GATEWAY_GROUP } from '../../../src/machinery/meta/gateway.ts';
 import {
   ADMITS_ALL,
@@ -32,7 +33,7 @@ async function started(version?: string) {
   }
   await cluster.api.create('/api/v1/namespaces', { metadata: { name: 'team' } });
   await cluster.settle();
-  const create = (kind: string, name: string, spec: object, namespace = 'default') =>
+  const create = (kind: string, name: string, spec: JsonObject, namespace = 'default') =>
     cluster.api.create(gatewayPath(`${kind.toLowerCase()}s`, namespace), {
       apiVersion: `${GATEWAY_GROUP}/v1`,
       kind,
@@ -49,9 +50,9 @@ async function started(version?: string) {
         metadata: { name: 'web' },
         spec: { ports: [{ port: 80 }] },
       }),
-    route: (spec: object = {}, namespace?: string) =>
+    route: (spec: JsonObject = {}, namespace?: string) =>
       create('HTTPRoute', 'web', { parentRefs: [{ name: 'gunwale' }], rules: [ruleOf('/')], ...spec }, namespace),
-    gateway: (spec: object = {}, namespace?: string) =>
+    gateway: (spec: JsonObject = {}, namespace?: string) =>
       create('Gateway', 'own', { gatewayClassName: 'gunwale', listeners: [listener('http')], ...spec }, namespace),
     parents: async (path = WEB): Promise<string[][]> =>
       ((await statusOf(path))?.parents ?? []).map((one: { conditions: Conditions }) => linesOf(one.conditions)),
@@ -182,7 +183,7 @@ test('a policy and a protected Ingress reach the status', async () => {
   expect([...states, await honored()]).toEqual(['True', 'False', 'True', 'False']);
 });
 
-test.each<[object, string]>([
+test.each<[JsonObject, string]>([
   [{ addresses: [{ value: '192.0.2.1' }] }, 'UnsupportedAddress'],
   [{ infrastructure: { parametersRef: { group: 'example.com', kind: 'Config', name: 'a' } } }, 'InvalidParameters'],
   [{ listeners: [{ name: 'tcp', protocol: 'TCP', port: 5432 }] }, 'ListenersNotValid'],

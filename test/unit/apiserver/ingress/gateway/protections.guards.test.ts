@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
+import type { TenantUid } from '../../../../../src/machinery/api/identity.ts';
+import type { JsonObject } from '../../../../../src/machinery/api/object.ts';
 import { GATEWAY_GROUP } from '../../../../../src/machinery/meta/gateway.ts';
 import {
   ADMITS_ALL,
@@ -21,7 +23,7 @@ const HOST = 'shop.example.com';
 const WAIVER = { 'gunwale.dev/serve-unprotected': 'true' };
 const PLUGIN = { 'konghq.com/plugins': 'key-auth' };
 const cookieOf = (token: string) => ({ headers: { cookie: `__Host-gunwale-link=${token}` } });
-const target = (kind: string, name: string, more: object = {}) => ({
+const target = (kind: string, name: string, more: JsonObject = {}) => ({
   group: kind === 'Service' ? '' : GATEWAY_GROUP,
   kind,
   name,
@@ -36,7 +38,7 @@ async function definePolicy(routes: RouteEdge, kind = 'Rule') {
   await routes.define(looseDefinition('example.com', kind, 'rules', { type: 'object', properties: { spec } }));
   const path = (namespace: string) => `/apis/example.com/v1/namespaces/${namespace}/rules`;
   let current: string | undefined;
-  return async (given: object, namespace = 'default') => {
+  return async (given: JsonObject, namespace = 'default') => {
     if (current) await routes.edge.call('DELETE', current);
     await routes.edge.call('POST', path(namespace), {
       apiVersion: 'example.com/v1',
@@ -83,7 +85,7 @@ test('an open Ingress does not bypass a protected route on its host', async () =
 
 test('a refused rule keeps its requests, in any spelling, and no annotation or link opens it', async () => {
   const routes = await RouteEdge.start('private');
-  const guarded = (match: string | object) => ruleOf(match, 'web', { filters: [EXTENSION] });
+  const guarded = (match: string | JsonObject) => ruleOf(match, 'web', { filters: [EXTENSION] });
   const rules = [
     ruleOf('/'),
     guarded('/admin'),
@@ -116,10 +118,10 @@ test('a refused rule keeps its requests, in any spelling, and no annotation or l
 
 test('a rule that the edge does not understand is refused, whatever its CRD lets through', async () => {
   const routes = await RouteEdge.start();
-  const filter = (one: object) => ({ filters: [one] });
+  const filter = (one: JsonObject) => ({ filters: [one] });
   const setting = (name: string, value = 'secret') =>
     filter({ type: 'RequestHeaderModifier', requestHeaderModifier: { set: [{ name, value }] } });
-  const cases: [object, string][] = [
+  const cases: [JsonObject, string][] = [
     [filter({ type: 'ExternalAuth', externalAuth: {} }), 'the type "ExternalAuth"'],
     [{ backendRefs: [to('web', filter(EXTENSION))] }, 'the type "ExtensionRef"'],
     [{ authorization: 'secret' }, 'the unknown field "authorization"'],
@@ -136,7 +138,7 @@ test('a rule that the edge does not understand is refused, whatever its CRD lets
     [{ timeouts: { request: 'secret' } }, 'no valid value for "timeouts.request"'],
     [setting('x-user', 'secret\r\nx-admin: 1'), 'no valid value'],
     ...['Content-Length', 'transfer_encoding', 'Host', 'CF-Connecting-IP', 'gunwale-anonymous', 'x-egress-target'].map(
-      (name): [object, string] => [setting(name), 'reserved for the edge'],
+      (name): [JsonObject, string] => [setting(name), 'reserved for the edge'],
     ),
     [
       filter({ type: 'URLRewrite', urlRewrite: { path: { type: 'ReplaceFullPath', replaceFullPath: '/a/%2e%2e/b' } } }),
@@ -171,7 +173,7 @@ test('a policy on a route, its rule, its Service or its parent closes it in publ
   });
   expect(await routes.reached(url)).toBe('web');
   const apply = await definePolicy(routes);
-  const cases: [object, (string | number)[]][] = [
+  const cases: [JsonObject, (string | number)[]][] = [
     [{ targetRef: target('HTTPRoute', 'web') }, [403, 403]],
     [{ targetRefs: [target('HTTPRoute', 'web', { sectionName: 'api' })] }, ['web', 403]],
     [{ targetRefs: [target('HTTPRoute', 'web', { sectionName: 'typo' })] }, [403, 403]],
@@ -238,7 +240,7 @@ test("an isolate that has missed a policy's CRD finds it at its first read", asy
   ];
   const { value, meta } = (await keyspace.get([key], { type: 'linearizable' })).records[0]!;
   await routes.edge.store(key);
-  await currentPolicy(routes.edge.config.tenant.uid, viewOf(keyspace));
+  await currentPolicy(routes.edge.config.tenant.uid as TenantUid, viewOf(keyspace));
   // As another isolate would.
   await keyspace.propose({ conditions: [], operations: [{ type: 'put', key, value, meta }] });
   expect(await routes.reached(url)).toBe(403);

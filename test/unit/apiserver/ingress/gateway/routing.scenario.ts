@@ -1,13 +1,14 @@
 import { describe, expect, test, vi } from 'vitest';
+import type { JsonObject } from '../../../../../src/machinery/api/object.ts';
 import { ADMITS_ALL, gatewayPath, listener, on, RouteEdge, ruleOf, to } from '../../../../support/http-routes.ts';
 import { rule, useHeldClock } from '../../../../support/memory-edge.ts';
 
 useHeldClock();
 
 const header = (name: string, value: string, type?: string) => ({ name, value, ...(type && { type }) });
-const filtered = (match: string, ...filters: object[]) => ruleOf(match, 'web', { filters });
-const redirect = (requestRedirect: object) => ({ type: 'RequestRedirect', requestRedirect });
-const rewrite = (urlRewrite: object) => ({ type: 'URLRewrite', urlRewrite });
+const filtered = (match: string, ...filters: JsonObject[]) => ruleOf(match, 'web', { filters });
+const redirect = (requestRedirect: JsonObject) => ({ type: 'RequestRedirect', requestRedirect });
+const rewrite = (urlRewrite: JsonObject) => ({ type: 'URLRewrite', urlRewrite });
 const prefix = (replacePrefixMatch: string) => ({ path: { type: 'ReplacePrefixMatch', replacePrefixMatch } });
 
 test.each([true, false])("one value serves a route, with upstream's CRDs: %s", async (isStandard) => {
@@ -188,8 +189,11 @@ describe("a route has none of an Ingress's habits", () => {
 describe('filters', () => {
   test("those of the backend follow the rule's", async () => {
     const routes = await RouteEdge.start();
-    const request = (requestHeaderModifier: object) => ({ type: 'RequestHeaderModifier', requestHeaderModifier });
-    const response = (responseHeaderModifier: object) => ({ type: 'ResponseHeaderModifier', responseHeaderModifier });
+    const request = (requestHeaderModifier: JsonObject) => ({ type: 'RequestHeaderModifier', requestHeaderModifier });
+    const response = (responseHeaderModifier: JsonObject) => ({
+      type: 'ResponseHeaderModifier',
+      responseHeaderModifier,
+    });
     const filters = [
       request({
         set: [header('X-Set', 'rule'), header('__proto__', 'text')],
