@@ -5,6 +5,7 @@ import { withLock } from './build-lock.mjs';
 import { clientProduct } from './client.mjs';
 import { consolePage, TEMPLATE } from './console-page.mjs';
 import { jsonModule, writeTables } from './tables.mjs';
+import { browserUnicode } from './unicode-tables.mjs';
 
 /** Tables are strings that the engine's JSON parser reads: as literals of the language they take several times their memory. */
 const parsedJson = {
@@ -100,9 +101,15 @@ const productsOf = (root) => [
   {
     output: 'assets/console/index.html',
     entry: 'src/console/main.tsx',
-    options: { ...common, minify: true, target: 'es2023', write: false, plugins: [uncached, linesOnly] },
+    options: {
+      ...common,
+      minify: true,
+      target: 'es2023',
+      write: false,
+      plugins: [uncached, linesOnly, browserUnicode],
+    },
     assemble: consolePage,
-    sources: [TEMPLATE, 'src/local/build/console-page.mjs'],
+    sources: [TEMPLATE, 'src/local/build/console-page.mjs', 'src/local/build/unicode-tables.mjs'],
   },
 ];
 
