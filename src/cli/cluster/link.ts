@@ -1,4 +1,4 @@
-/** `cluster link`: prints the links that open a private Ingress. */
+/** `cluster link`: prints the links that open a private Ingress, HTTPRoute or Gateway. */
 
 import type { Command } from 'commander';
 import { duration } from '../../local/options.ts';
@@ -13,10 +13,12 @@ import {
   LINK_PARAMETER,
   MAX_LINK_SECONDS,
 } from '../../machinery/meta/ingress.ts';
+import { type Client, hasStatus } from '../shared/client.ts';
 import { clusterName, managementCommand } from '../shared/management.ts';
 import { say } from '../shared/output.ts';
 import type { TargetFlags } from '../shared/target.ts';
 import { accessCluster } from './access.ts';
+import { kindParameter, parseServed, type Served, TOO_OLD } from './served.ts';
 
 const MAX_HOURS = MAX_LINK_SECONDS / 3600;
 /** For the time between two requests, and for clocks that differ. */
@@ -32,28 +34,47 @@ export function declareLink(parent: Command): void {
   managementCommand(
     parent,
     'link <name> <ingress>',
-    'print secret links to the hosts of a private Ingress; each opens them all',
+    'print secret links to the hosts of a private Ingress, httproute/NAME or gateway/NAME; each opens them all',
   )
-    .option('-n, --namespace <name>', 'namespace of the Ingress', 'default')
+    .option('-n, --namespace <name>', 'namespace of the Ingress, HTTPRoute or Gateway', 'default')
     .option('--expires <duration>', `how long it is valid, at most ${MAX_HOURS}h`, `${DEFAULT_LINK_SECONDS / 3600}h`)
     .option('--header', 'print a header for git, curl and other clients instead')
     .action(printLinks);
 }
 
-async function printLinks(name: string, ingress: string, flags: Flags): Promise<void> {
+/** A bare name means an Ingress, or else an HTTPRoute. Never a Gateway, whose link can open other namespaces' routes. */
+async function createLinks(client: Client, { kind }: Served, request: IngressLinkRequest): Promise<IngressLinks> {
+  const post = (one: Served['kind']): Promise<IngressLinks> =>
+    client.json('POST', INGRESS_LINKS_PATH, { ...kindParameter(one), ...request });
+  const isTooOld = (error: unknown): boolean =>
+    hasStatus(error, 400) && (error as Error).message.includes('kind: unknown field');
+  try {
+    return await post(kind);
+  } catch (error) {
+    if (isTooOld(error)) throw new UsageError(TOO_OLD);
+    if (kind !== undefined || !hasStatus(error, 404)) throw error;
+    const links = await post('HTTPRoute').catch((other: unknown) => {
+      if (hasStatus(other, 404)) (error as Error).message += `. For a Gateway, write gateway/${request.name}`;
+      throw hasStatus(other, 404) || isTooOld(other) ? error : other;
+    });
+    say(`No Ingress has that name, so this is for httproute/${request.name}.`);
+    return links;
+  }
+}
+
+async function printLinks(name: string, argument: string, flags: Flags): Promise<void> {
+  const served = parseServed(argument);
   const seconds = duration('expires', flags.expires);
   if (seconds > MAX_LINK_SECONDS) throw new UsageError(`--expires may be at most ${MAX_HOURS}h.`);
   // A link ends with the credential that created it, so that one stays. Its token is not kept.
   const target = { ...flags, cluster: clusterName(name) };
   const { client, issued } = await accessCluster(target, 'gunwale-link', undefined, seconds + MARGIN_SECONDS);
-  const request: IngressLinkRequest = { namespace: flags.namespace, name: ingress, expirationSeconds: seconds };
+  const request: IngressLinkRequest = { namespace: flags.namespace, name: served.name, expirationSeconds: seconds };
   const wantedUntil = Date.now() + 1000 * seconds;
-  const { links, expiresAt } = await client
-    .json<IngressLinks>('POST', INGRESS_LINKS_PATH, request)
-    .catch(async (error: unknown) => {
-      await issued?.revoke().catch(() => {});
-      throw error;
-    });
+  const { links, expiresAt } = await createLinks(client, served, request).catch(async (error: unknown) => {
+    await issued?.revoke().catch(() => {});
+    throw error;
+  });
   const urls = links.map(({ url }) => url);
   const lines = flags.header ? [`Cookie: ${LINK_COOKIE}=${new URL(urls[0]!).searchParams.get(LINK_PARAMETER)}`] : urls;
   process.stdout.write(lines.map((line) => `${oneLine(line)}\n`).join(''));
