@@ -24,9 +24,9 @@ outputs:
   url:
     description: The address of the cluster's API server.
   ingress-url:
-    description: The URL of the first Ingress that the cluster serves when this step ends, as a clone may. Else empty.
+    description: The URL of the first Ingress, or else HTTPRoute or Gateway, that the cluster serves when this step ends, as a clone may. Else empty.
   ingress-urls:
-    description: All of them, as a JSON array of objects with namespace, name, host and url.
+    description: All of them, as a JSON array of objects with kind, namespace, name, host and url.
 runs:
   using: node24
   main: src/action/main.ts

@@ -17,7 +17,7 @@ export interface Cluster {
   kubeconfig: string;
   /** For management commands. */
   systemKubeconfig: string;
-  /** Set if it may start with Ingresses that are served. Other clusters are not asked, which saves time. */
+  /** Set if it may start with Ingresses or HTTPRoutes that are served. Other clusters are not asked, which saves time. */
   mayHaveUrls?: boolean;
 }
 

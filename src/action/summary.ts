@@ -6,7 +6,8 @@ import { log } from './runner.ts';
 /** GitHub drops a summary of more than 1 MiB. */
 const MAX_LENGTH = 100_000;
 /** A line of the report. None of these characters ends a code span or a link, and any other line stays in the fence. */
-const INGRESS_LINE = /(?<=^|\n)Ingress ([a-z0-9./*() -]{1,600}): (https:\/\/[a-z0-9.:-]{1,300}\/)\n/g;
+const URL_LINE =
+  /(?<=^|\n)(?:Ingress |(HTTPRoute |Gateway ))([a-z0-9./*() -]{1,600}): (https:\/\/[a-z0-9.:-]{1,300}\/)\n/g;
 const SIMULATED_LINE = /(?<=^|\n)Simulated: .*\n/;
 const MAX_URLS = 200;
 const REST = "The step's log has the rest.\n";
@@ -21,14 +22,14 @@ function verdictOf(name: string, status: number | null, report: string): string 
 }
 
 function urlsOf(name: string, report: string): string {
-  const items = [...report.matchAll(INGRESS_LINE)].map(([, label, url]) => `- \`${label}\`: <${url}>\n`);
+  const items = [...report.matchAll(URL_LINE)].map(([, kind = '', label, url]) => `- \`${kind}${label}\`: <${url}>\n`);
   if (items.length === 0) return '';
   const rest = items.length > MAX_URLS ? `\n${REST}` : '';
-  return `### Ingresses of cluster ${name}\n\n${items.slice(0, MAX_URLS).join('')}${rest}`;
+  return `### URLs of cluster ${name}\n\n${items.slice(0, MAX_URLS).join('')}${rest}`;
 }
 
 function problemsOf(name: string, report: string): string {
-  const all = report.replace(INGRESS_LINE, '').replace(SIMULATED_LINE, '');
+  const all = report.replace(URL_LINE, '').replace(SIMULATED_LINE, '');
   if (all === '') return '';
   const text = all.length > MAX_LENGTH ? `${all.slice(0, MAX_LENGTH)}\n${REST}` : all;
   // No run of backticks in the text can close this fence.

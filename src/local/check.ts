@@ -71,7 +71,7 @@ const linesOf = (title: string, one: Entry, remark = ''): string[] => [
   ...one.causes.map((cause) => `  ${cause}`),
 ];
 
-/** Empty if all is well on real nodes and no Ingress is served. The action's summary finds some lines by their form. */
+/** Empty if all is well on real nodes and nothing has a URL. The action's summary finds some lines by their form. */
 export function formatReport(report: Report): string {
   const { notReady, waiting = [], ingresses, simulated } = report;
   const lines = [
@@ -81,7 +81,7 @@ export function formatReport(report: Report): string {
       `Warning: ${label}`,
       ...all.map((one) => `  ${lineOf(one)}`),
     ]),
-    ...ingresses.map(({ namespace, name, host, url }) => `Ingress ${namespace}/${name}${host && ` (${host})`}: ${url}`),
+    ...ingresses.map((one) => `${labelOf(one)}${one.host && ` (${one.host})`}: ${one.url}`),
     ...(simulated ? [`Simulated: ${SIMULATED}`] : []),
   ];
   return lines.map((line) => `${withoutCommands(oneLine(line))}\n`).join('');

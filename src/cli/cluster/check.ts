@@ -68,9 +68,10 @@ async function check(name: string, flags: Flags): Promise<void> {
   if (flags.output) printAs(flags.output, flags.urls ? { warnings, ingresses } : { ready, ...report });
   else if (flags.urls) {
     process.stderr.write(formatReport({ ...report, ingresses: [] }));
-    process.stdout.write(ingresses.map(({ url }) => `${url}\n`).join(''));
+    // A Gateway shares its names with its routes.
+    process.stdout.write([...new Set(ingresses.map(({ url }) => `${url}\n`))].join(''));
   } else process.stdout.write(formatReport(report));
-  if (!flags.urls && forbidden.note) say(forbidden.note);
+  if (forbidden.note) say(forbidden.note);
   if (!ready && notReady.every(({ starting }) => starting))
     say(`Nothing has failed, but ${countOf(notReady, 'still starting')}. To wait longer, raise --timeout.`);
   if (!ready) process.exitCode = 1;

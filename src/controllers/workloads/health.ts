@@ -6,7 +6,9 @@ import { type WorkloadHealth, workloadHealthOf } from '../../apiserver/resources
 import { countWork, FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
 import {
+  type EntryPoint,
   entryOfApi,
   entryOfIngress,
   judgeEntryPoints,
@@ -17,6 +19,7 @@ import { noEvents, readEvents } from '../../management/check/events.ts';
 import { Clock, countOf, type Finding, subjectOf } from '../../management/check/findings.ts';
 import { unhandledOnDemand } from '../../management/check/operators.ts';
 import type { Get } from '../../management/check/read.ts';
+import { reviewRoutes, summarizeListed } from '../../management/check/routes.ts';
 import { candidatesOnDemand } from '../../management/check/selectors.ts';
 import { Services, summarizeService, summarizeSlice } from '../../management/check/services.ts';
 import { eventKeys, judgeWorkloads, resourcesReleased } from '../../management/check/verdict.ts';
@@ -84,6 +87,16 @@ async function ofWorkloads(cluster: ControllerClient, get: Get, clock: Clock): P
   return judgeWorkloads(get, clock, { pods: unready, workloads, events, released });
 }
 
+async function routeEntries(cluster: ControllerClient, get: Get): Promise<EntryPoint[]> {
+  const { config, customResources } = cluster.connection;
+  const rows = config.ingress === 'off' ? [] : await customResources();
+  const resource = rows.find(({ group, kind }) => group === GATEWAY_GROUP && kind === 'HTTPRoute');
+  if (resource === undefined) return [];
+  const summarize = (route: KubeObject) => summarizeListed(resource.kind, route);
+  return (await reviewRoutes(get, await readList(cluster, { name: 'health', resource, filter: {}, summarize })))
+    .entries;
+}
+
 /** `isAsked`: a client has seen another response, so no earlier one counts. */
 async function ofEntryPoints(
   cluster: ControllerClient,
@@ -94,6 +107,7 @@ async function ofEntryPoints(
 ): Promise<Finding[]> {
   const entries = [
     ...(await summaries(cluster, ingresses, entryOfIngress)),
+    ...(await routeEntries(cluster, get)),
     ...(await readWebhooks(get)),
     ...(await summaries(cluster, apiServices, entryOfApi)),
   ];

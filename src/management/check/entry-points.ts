@@ -1,4 +1,4 @@
-/** Judges what takes requests for a Service: Ingresses, webhooks and aggregated APIs. */
+/** Judges what takes requests for a Service: Ingresses, HTTPRoutes, webhooks and aggregated APIs. */
 import { reachableBackends } from '../../apiserver/ingress/reachable.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
@@ -31,6 +31,8 @@ const FROM_ANNOTATION = 'use-annotation';
 
 export interface EntryPoint extends Subject {
   backends: Reference[];
+  /** Of an HTTPRoute: why some of its visitors get 500, whatever its backends do. */
+  failures?: string[];
   /** The route that sends it a request. */
   probe?: string;
   /** Of the object, if a change of it can change the response. */
@@ -108,17 +110,19 @@ class Follower {
     [this.#get, this.#services, this.#clock, this.#passedBefore] = [get, services, clock, passedBefore];
   }
 
-  async links({ backends, isAtEdge }: EntryPoint): Promise<{ missing: Judgement[]; real: Reached[] }> {
-    const [missing, real] = [[] as Judgement[], [] as Reached[]];
+  async links(entry: EntryPoint): Promise<{ missing: Judgement[]; real: Reached[] }> {
+    const { namespace, backends, failures = [], isAtEdge } = entry;
+    const [missing, real] = [failures.map((line): Judgement => ({ state: 'failed', causes: [line] })), [] as Reached[]];
     for (const backend of backends) {
+      const place = namespace === '' || namespace === backend.namespace ? '' : ` (namespace ${backend.namespace})`;
       const found = await this.#services.follow(backend);
       if (found === 'external') {
-        if (isAtEdge) missing.push({ state: 'failed', causes: [external(backend)] });
+        if (isAtEdge) missing.push({ state: 'failed', causes: [external(backend) + place] });
       } else if ('reason' in found) {
         // The Service gets a warning instead.
         if (found.isExcused) continue;
         const isPending = found.isPending || this.#clock.isBefore(found.pendingUntil);
-        missing.push({ state: isPending ? 'starting' : 'failed', causes: [lineOf(found)] });
+        missing.push({ state: isPending ? 'starting' : 'failed', causes: [lineOf(found) + place] });
         this.verdict.settled.add(idOf(backend));
       } else if (!found.slices.every(({ isSimulated }) => isSimulated)) real.push(found);
     }
@@ -155,7 +159,8 @@ class Follower {
     }
     const judgements: Judgement[] = [];
     for (const probe of response.probes ?? []) {
-      const reached = real.find(({ service }) => service.name === probe.service) ?? real[0]!;
+      const id = probe.service.includes('/') ? probe.service : idOf({ ...entry, name: probe.service });
+      const reached = real.find(({ service }) => idOf(service) === id) ?? real[0]!;
       if (isFailedProbe(probe)) judgements.push(await this.unanswered(probeLine(probe), reached));
       else if (probe.status === 429 && probe.message)
         judgements.push({ state: 'starting', causes: [probeLine(probe)] });

@@ -35,10 +35,16 @@ export function worstOf(all: readonly Judgement[]): Judgement | undefined {
   return state && { state, causes: all.flatMap((one) => (one.state === state ? one.causes : [])) };
 }
 
-const NOUNS = { workload: 'workloads', Ingress: 'Ingresses', webhook: 'webhooks', API: 'APIs' } as const;
+const NOUNS = {
+  workload: 'workloads',
+  Ingress: 'Ingresses',
+  HTTPRoute: 'HTTPRoutes',
+  webhook: 'webhooks',
+  API: 'APIs',
+} as const;
 
 function nounOf({ kind, namespace }: Subject): keyof typeof NOUNS {
-  if (namespace !== '') return kind === 'Ingress' ? kind : 'workload';
+  if (namespace !== '') return kind === 'Ingress' || kind === 'HTTPRoute' ? kind : 'workload';
   return kind === 'APIService' ? 'API' : 'webhook';
 }
 

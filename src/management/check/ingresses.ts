@@ -1,4 +1,4 @@
-/** Finds the URLs of the Ingresses that the edge serves, what it cannot honor in them, and the routes that nothing serves. */
+/** Finds the URLs of the Ingresses that the edge serves, and what it cannot honor in them. */
 
 import {
   hasOtherController,
@@ -10,7 +10,7 @@ import { NamespaceReview } from '../../apiserver/ingress/shared-review.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { Problem } from '../../apiserver/resources/pod-warnings.ts';
-import { at, objects, size, text } from '../../machinery/api/fields.ts';
+import { at, size, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import {
   INGRESS_STATE_PATH,
@@ -20,23 +20,19 @@ import {
   isEdgeClass,
   ruleHostsOf,
   SERVICE_LABEL,
+  type ServedKind,
 } from '../../machinery/meta/ingress.ts';
 import { type Get, listAll, optionally, summarizeAll } from './read.ts';
 
 export const INGRESSES_PATH = '/apis/networking.k8s.io/v1/ingresses';
-const GATEWAY_GROUP = 'gateway.networking.k8s.io';
-const GATEWAY_API = `/apis/${GATEWAY_GROUP}/v1`;
-const GATEWAY_ROUTES = { HTTPRoute: 'httproutes', GRPCRoute: 'grpcroutes' };
 
 /** For an Ingress that may only be new. A server of 0.3.0 does not say whether it serves any. */
 export const NO_ADDRESS: Problem = {
   reason: 'NoAddress',
   message: 'it has no URL. Its controller may be behind, or ingress is off in this cluster (see --ingress)',
 };
-const NO_GATEWAY: Problem = {
-  reason: 'NotAccepted',
-  message: 'no gateway has accepted it. Gunwale serves only Ingresses, not the Gateway API',
-};
+
+export const noUrlBecause = (why: string): Problem => ({ ...NO_ADDRESS, message: `it has no URL, because ${why}` });
 
 interface Named {
   namespace: string;
@@ -45,7 +41,7 @@ interface Named {
 
 export interface IngressReport {
   /** One for each rule host, which is empty if the rule has none. */
-  ingresses: (Named & { host: string; url: string })[];
+  ingresses: (Named & { kind: ServedKind; host: string; url: string })[];
   warnings: (Named & { kind: string } & Problem)[];
 }
 
@@ -54,6 +50,8 @@ interface Context {
   get: Get;
   state: Partial<IngressState> | undefined;
   classes: Map<string, KubeObject>;
+  /** By namespace, if the caller has listed them. */
+  services: Map<string, KubeObject[]> | undefined;
   /** Of the latest namespace, since Ingresses come in that order. */
   latest?: { namespace: string; services: KubeObject[] | undefined };
 }
@@ -64,6 +62,7 @@ const readServices = (get: Get, namespace: string): Promise<KubeObject[] | undef
   summarizeAll(get, `/api/v1/namespaces/${namespace}/services`, (service) => service);
 
 async function servicesIn(context: Context, namespace: string): Promise<KubeObject[] | undefined> {
+  if (context.services !== undefined) return context.services.get(namespace) ?? [];
   if (context.latest?.namespace !== namespace)
     context.latest = { namespace, services: await readServices(context.get, namespace) };
   return context.latest.services;
@@ -111,9 +110,7 @@ async function problemsOf(context: Context, ingress: KubeObject, isListed: boole
   const className = ingressClassOf(ingress);
   if (isListed) return problemsOfServed(context, ingress);
   if (isEdgeClass(className, classes.get(className)))
-    return [
-      state?.whyNotServed ? { ...NO_ADDRESS, message: `it has no URL, because ${state.whyNotServed}` } : NO_ADDRESS,
-    ];
+    return [state?.whyNotServed ? noUrlBecause(state.whyNotServed) : NO_ADDRESS];
   // Without `--ingress`, a simulated address is all that was asked for.
   const isContent =
     (state?.mode ?? 'off') === 'off'
@@ -122,28 +119,22 @@ async function problemsOf(context: Context, ingress: KubeObject, isListed: boole
   return isContent ? [] : [otherClassProblem(ingress)];
 }
 
-async function unservedRoutes(get: Get): Promise<IngressReport['warnings']> {
-  const warnings: IngressReport['warnings'] = [];
-  if (!objects(at((await get('/apis')) as KubeObject | undefined, 'groups')).some(({ name }) => name === GATEWAY_GROUP))
-    return warnings;
-  for (const [kind, resource] of Object.entries(GATEWAY_ROUTES))
-    for await (const route of listAll(get, `${GATEWAY_API}/${resource}`)) {
-      const conditions = objects(at(route, 'status', 'parents')).flatMap((parent) => objects(parent.conditions));
-      if (!isDeleting(route) && !conditions.some(({ type, status }) => type === 'Accepted' && status === 'True'))
-        warnings.push({ kind, ...namedOf(route), ...NO_GATEWAY });
-    }
-  return warnings;
-}
-
-async function readContext(get: Get): Promise<Context> {
-  const [state, classes] = await Promise.all([
+async function readContext(get: Get, listed?: Promise<KubeObject[] | undefined>): Promise<Context> {
+  const [state, classes, all] = await Promise.all([
     get(INGRESS_STATE_PATH) as Promise<Context['state']>,
     Array.fromAsync(listAll(get, '/apis/networking.k8s.io/v1/ingressclasses')),
+    listed,
   ]);
-  return { get, state, classes: new Map(classes.map((one) => [nameOf(one), one])) };
+  const services = all && Map.groupBy(all, (one) => namedOf(one).namespace);
+  return { get, state, services, classes: new Map(classes.map((one) => [nameOf(one), one])) };
 }
 
-export async function readIngresses(get: Get, visit?: (ingress: KubeObject) => void): Promise<IngressReport> {
+/** Without `services`, it reads those of each namespace that has an Ingress. */
+export async function readIngresses(
+  get: Get,
+  visit?: (ingress: KubeObject) => void,
+  services?: Promise<KubeObject[] | undefined>,
+): Promise<IngressReport> {
   const { ingresses, warnings }: IngressReport = { ingresses: [], warnings: [] };
   let context: Context | undefined;
   /** Of the latest namespace. The edge serves an Ingress until it is gone. */
@@ -152,7 +143,7 @@ export async function readIngresses(get: Get, visit?: (ingress: KubeObject) => v
     if (served.length > 0) warnings.push(...(await sharedWarnings(context!, served.splice(0))));
   };
   for await (const ingress of listAll(get, INGRESSES_PATH)) {
-    context ??= await readContext(optionally(get));
+    context ??= await readContext(optionally(get), services);
     visit?.(ingress);
     if (served[0]?.metadata.namespace !== ingress.metadata.namespace) await compareServed();
     if (isEdgeClass(ingressClassOf(ingress), context.classes.get(ingressClassOf(ingress)))) served.push(ingress);
@@ -160,10 +151,11 @@ export async function readIngresses(get: Get, visit?: (ingress: KubeObject) => v
     const [named, hosts, urls] = [namedOf(ingress), ruleHostsOf(ingress), ingressUrls(ingress)];
     // Otherwise the status is behind the rules, and would pair a host with another's URL.
     const isListed = urls.length === hosts.length;
-    if (isListed) ingresses.push(...hosts.map((host, i) => ({ ...named, host, url: urls[i]! })));
+    if (isListed)
+      ingresses.push(...hosts.map((host, i) => ({ kind: 'Ingress' as const, ...named, host, url: urls[i]! })));
     for (const problem of await problemsOf(context, ingress, isListed))
       warnings.push({ kind: 'Ingress', ...named, ...problem });
   }
   await compareServed();
-  return { ingresses, warnings: [...warnings, ...(await unservedRoutes(optionally(get)))] };
+  return { ingresses, warnings };
 }

@@ -20,20 +20,16 @@ import {
 import { readEvents } from './events.ts';
 import { Clock, type Finding, labelOf, type Subject, subjectOf } from './findings.ts';
 import { type IngressReport, readIngresses } from './ingresses.ts';
-import {
-  balancerWarnings,
-  type Nodes,
-  policyWarnings,
-  serviceWarnings,
-  type Unaddressed,
-  unaddressed,
-} from './network-warnings.ts';
+import { balancerWarnings, type Nodes, policyWarnings, serviceWarnings, unaddressed } from './network-warnings.ts';
 import { unhandledOnDemand } from './operators.ts';
 import { type Get, listAll, optionally, pathInNamespace, readFirst, summarizeAll } from './read.ts';
-import { Candidates } from './selectors.ts';
-import { Services, summarizeService, summarizeSlice } from './services.ts';
+import { type Routes, readRoutes } from './routes.ts';
+import { Candidates, candidatesOnDemand } from './selectors.ts';
+import { type Service, Services, type Slice, summarizeService, summarizeSlice } from './services.ts';
 import { judgeWorkloads, readReleased } from './verdict.ts';
 import { autoscalerWarnings, claimWarnings, type Warnings } from './warnings.ts';
+
+const [SERVICES, SLICES] = ['/api/v1/services', '/apis/discovery.k8s.io/v1/endpointslices'];
 
 export const SIMULATED =
   'No container runs on simulated nodes. Their pods only appear ready, and their URLs give 503. Use --nodes to run them.';
@@ -49,6 +45,7 @@ export interface Report {
   /** Held back on purpose, or making progress. */
   waiting?: Entry[];
   warnings: (Subject & Problem)[];
+  /** Those of Ingresses, then of HTTPRoutes, then of Gateways. */
   ingresses: IngressReport['ingresses'];
   simulated?: true;
 }
@@ -59,7 +56,7 @@ export interface ReportOptions {
   clock?: Clock;
   /** Updated in place, so that a caller that polls requests each URL until it has passed. */
   passed?: Passed;
-  /** Leaves Ingresses, webhooks and aggregated APIs out of the verdict, and so sends them no request. */
+  /** Leaves Ingresses, HTTPRoutes, webhooks and aggregated APIs out of the verdict, and so sends them no request. */
   onlyWorkloads?: boolean;
 }
 
@@ -151,36 +148,67 @@ const narrowed =
   (path, isOptional) =>
     get(pathInNamespace(path, namespace), isOptional);
 
+interface Beyond extends Pick<Routes, 'entries' | 'warnings'> {
+  services: Service[];
+  slices: Slice[];
+}
+
+/** For the report of one namespace: the Services of others to which its routes lead. Unreadable ones leave `entries`. */
+async function readBeyond(everywhere: Get, own: string, routes: readonly EntryPoint[]): Promise<Beyond> {
+  const beyond: Beyond = { services: [], slices: [], entries: [], warnings: [] };
+  const others = new Set(routes.flatMap(({ backends }) => backends.map(({ namespace }) => namespace)));
+  const hidden = new Set<string>();
+  for (const namespace of own === '' ? [] : [...others].filter((one) => one !== own)) {
+    const get = optionally(narrowed(everywhere, namespace));
+    const services = await summarizeAll(get, SERVICES, summarizeService);
+    const slices = services && (await summarizeAll(get, SLICES, summarizeSlice));
+    if (slices === undefined) hidden.add(namespace);
+    else [beyond.services, beyond.slices] = [beyond.services.concat(services!), beyond.slices.concat(slices)];
+  }
+  for (const route of routes) {
+    const { kind, namespace, name, backends } = route;
+    beyond.entries.push({ ...route, backends: backends.filter((one) => !hidden.has(one.namespace)) });
+    for (const one of backends.filter((backend) => hidden.has(backend.namespace))) {
+      const message = `its Service ${one.namespace}/${one.name} was not checked, because you may not list that namespace's Services and EndpointSlices`;
+      beyond.warnings.push({ kind, namespace, name, reason: 'NotFollowed', message });
+    }
+  }
+  return beyond;
+}
+
 export async function readReport(everywhere: Get, options: ReportOptions = {}): Promise<Report> {
   const { namespace = '', clock = new Clock(Date.now()), passed, onlyWorkloads } = options;
   const [get, optional] = [narrowed(everywhere, namespace), optionally(narrowed(everywhere, namespace))];
-  const [candidates, entries, balancers] = [new Candidates(), [] as EntryPoint[], [] as Unaddressed[]];
-  const [pods, workloads, events, nodes, edge, ofServer, services, slices, ofAutoscalers] = await Promise.all([
+  const [candidates, entries] = [new Candidates(), [] as EntryPoint[]];
+  const listing = summarizeAll(optional, SERVICES, (service) => service);
+  const [pods, workloads, events, nodes, edge, routes, ofServer, listed, slices, ofAutoscalers] = await Promise.all([
     readPods(get, candidates),
     readWorkloads(get, candidates),
     readEvents(get),
     readNodes(get),
-    readIngresses(optional, (ingress) => entries.push(...[entryOfIngress(ingress) ?? []].flat())),
+    readIngresses(optional, (ingress) => entries.push(...[entryOfIngress(ingress) ?? []].flat()), listing),
+    readRoutes(get),
     readServerEntries(get, namespace),
-    summarizeAll(optional, '/api/v1/services', (service) => {
-      balancers.push(...[unaddressed(service) ?? []].flat());
-      return summarizeService(service);
-    }),
-    summarizeAll(optional, '/apis/discovery.k8s.io/v1/endpointslices', summarizeSlice),
+    listing,
+    summarizeAll(optional, SLICES, summarizeSlice),
     autoscalerWarnings(optional),
   ]);
+  const [services, balancers] = [listed?.map(summarizeService), listed?.flatMap((one) => unaddressed(one) ?? []) ?? []];
+  const follows = services && slices && !onlyWorkloads;
   const isProven = (workload: string, revision: string): boolean => pods.proven.has(`${workload} ${revision}`);
   const released = (): Promise<Set<string>> => readReleased(everywhere, namespace);
-  const [ofWorkloads, ofClaims, ofPolicies] = await Promise.all([
+  const [ofWorkloads, ofClaims, ofPolicies, beyond] = await Promise.all([
     judgeWorkloads(everywhere, clock, { pods: pods.unready, workloads, events, isProven, released }),
     claimWarnings(optional, pods.claims, events.causes),
     policyWarnings(optional, nodes),
+    readBeyond(everywhere, namespace, follows ? routes.entries : []),
   ]);
-  const followed = services && slices && !onlyWorkloads ? [...entries, ...ofServer] : [];
+  const followed = follows ? [...entries, ...beyond.entries, ...ofServer] : [];
+  const onDemand = candidatesOnDemand(everywhere);
   const known = new Services(
-    services ?? [],
-    slices ?? [],
-    async () => candidates,
+    [...(services ?? []), ...beyond.services],
+    [...(slices ?? []), ...beyond.slices],
+    async (place, selector) => (namespace === '' || place === namespace ? candidates : onDemand(place, selector)),
     unhandledOnDemand(everywhere),
     ofWorkloads,
   );
@@ -193,17 +221,30 @@ export async function readReport(everywhere: Get, options: ReportOptions = {}): 
   const others = [ofClaims, ofAutoscalers, ofPolicies, ...ofServices];
   return {
     ...verdictOf([...ofWorkloads, ...ofEntries.findings]),
-    warnings: [...warningsOf(events.warnings, pods.warnings, others), ...edge.warnings, ...ofEntries.warnings],
-    ingresses: edge.ingresses,
+    warnings: [
+      ...warningsOf(events.warnings, pods.warnings, others),
+      ...[edge, routes, beyond, ofEntries].flatMap((one) => one.warnings),
+    ],
+    ingresses: [...edge.ingresses, ...routes.ingresses],
     ...((pods.areSimulated || Boolean(nodes.simulated?.length)) && { simulated: true }),
   };
 }
 
 /** Has no verdict. */
-export const readIngressReport = async (get: Get, { namespace }: ReportOptions = {}): Promise<Report> => ({
-  notReady: [],
-  ...(await readIngresses(narrowed(get, namespace))),
-});
+export async function readRouteReport(get: Get, { namespace }: ReportOptions = {}): Promise<Report> {
+  const { ingresses, warnings } = await readRoutes(narrowed(get, namespace));
+  return { notReady: [], ingresses, warnings };
+}
+
+/** Has no verdict. It includes {@link readRouteReport}. */
+export async function readIngressReport(get: Get, options: ReportOptions = {}): Promise<Report> {
+  const both = await Promise.all([readIngresses(narrowed(get, options.namespace)), readRouteReport(get, options)]);
+  return {
+    notReady: [],
+    ingresses: both.flatMap((one) => one.ingresses),
+    warnings: both.flatMap((one) => one.warnings),
+  };
+}
 
 /** By label, and without those that the causes of the same object repeat. */
 export function warningsToShow({ notReady, warnings }: Report): Map<string, Report['warnings']> {

@@ -5,6 +5,7 @@ import { workloadOf } from '../../apiserver/resources/pod-warnings.ts';
 import { conditionWith, WORKLOAD_PATHS } from '../../apiserver/resources/readiness.ts';
 import { at, int, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../machinery/api/object.ts';
+import { selectorString } from '../../machinery/printers/format.ts';
 import { ownValue } from '../../util/own.ts';
 import { type Get, listAll, pathInNamespace } from './read.ts';
 
@@ -29,11 +30,6 @@ export interface Candidate {
 
 /** Gives at least the candidates that the selector matches. */
 export type FindCandidates = (namespace: string, selector: Labels) => Promise<Candidates>;
-
-export const selectorText = (selector: Labels): string =>
-  Object.entries(selector)
-    .map(([key, value]) => `${key}=${value}`)
-    .join(',');
 
 export const workloadLabel = ({ workload }: Candidate): string => workload.replace('/', ' ');
 
@@ -142,9 +138,10 @@ export function candidatesOnDemand(get: Get): FindCandidates {
       for (const [kind, path] of Object.entries(WORKLOAD_PATHS))
         for await (const workload of listAll(own, path)) candidates.addTemplate(kind, workload);
     });
-    const selectors = (asked.get(namespace) ?? new Set()).add(selectorText(selector));
+    const wanted = selectorString({ matchLabels: selector });
+    const selectors = (asked.get(namespace) ?? new Set()).add(wanted);
     asked.set(namespace, selectors);
-    const labels = selectors.size > MAX_SELECTORS ? '' : selectorText(selector);
+    const labels = selectors.size > MAX_SELECTORS ? '' : wanted;
     await once(`${namespace} ${labels}`, async () => {
       for await (const pod of listAll(own, '/api/v1/pods', '', labels)) candidates.addPod(pod);
     });

@@ -5,6 +5,7 @@ import { at, int, mapOf, objects, size, text, texts } from '../../machinery/api/
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
+import { selectorString } from '../../machinery/printers/format.ts';
 import { ownValue } from '../../util/own.ts';
 import { someNames } from '../../util/some-names.ts';
 import { type Finding, labelOf, subjectOf } from './findings.ts';
@@ -16,7 +17,6 @@ import {
   type FindCandidates,
   type Labels,
   MAX_COMPARED,
-  selectorText,
   workloadLabel,
 } from './selectors.ts';
 
@@ -111,7 +111,7 @@ function selectorProblem({ namespace, name, selector = {} }: Service, candidates
     : 'Correct the selector, or deploy the workload';
   return {
     reason: 'NoPodSelected',
-    message: `the selector ${selectorText(selector)} of the Service "${name}" matches no pod. ${remedy}`,
+    message: `the selector ${selectorString({ matchLabels: selector })} of the Service "${name}" matches no pod. ${remedy}`,
   };
 }
 

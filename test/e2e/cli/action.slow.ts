@@ -66,13 +66,15 @@ test("the outputs have a clone's URLs, and the summary also those of later steps
   await job.run(use({ server, from: 'staging' }));
   const { name, 'ingress-url': url, 'ingress-urls': all } = job.results[0]!.outputs;
   expect(url).toMatch(/^https:\/\/web-[^/]+\/$/);
-  expect(JSON.parse(all!)).toEqual([{ namespace: 'default', name: 'web', host: '*.example.com', url }]);
+  expect(JSON.parse(all!)).toEqual([
+    { kind: 'Ingress', namespace: 'default', name: 'web', host: '*.example.com', url },
+  ]);
   const run = `kubectl ${create('api')} >/dev/null; gunwale cluster check "$CLUSTER" --urls | head -1`;
   const later = (await job.run({ run, env: { CLUSTER: name! } })).trim();
   expect(await job.finish()).toEqual([]);
   // Their Service selects no pod.
   expect(job.summary).toMatch(/has failed the check.*Not ready: Ingress default\/web .*NoPodSelected/s);
-  expect(job.summary).toContain(`### Ingresses of cluster ${name}
+  expect(job.summary).toContain(`### URLs of cluster ${name}
 
 - \`default/api (*.example.com)\`: <${later}>
 - \`default/web (*.example.com)\`: <${url}>

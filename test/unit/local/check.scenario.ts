@@ -161,23 +161,13 @@ test('Ingresses are listed by host, and those that nothing serves by their cause
     ingress('simulated', 'gunwale', [], [{ ip: '198.18.0.1' }]),
     ingress('edited', 'gunwale', ['new.example', 'a.example'], [hostname('a')]),
   ];
-  const route = (name: string, status: string) => ({
-    metadata: { namespace: 'default', name },
-    status: { parents: [{ conditions: [{ type: 'Accepted', status }] }] },
-  });
-  const found = await readReport(async (path) => {
-    if (path === '/apis') return { groups: [{ name: 'gateway.networking.k8s.io' }] };
-    if (path.includes('/httproutes')) return { items: [route('waiting', 'Unknown'), route('accepted', 'True')] };
-    return path.startsWith(INGRESSES_PATH) ? { items } : cluster.find(path);
-  });
+  const found = await readReport(async (path) => (path.startsWith(INGRESSES_PATH) ? { items } : cluster.find(path)));
   expect(found.notReady).toEqual([]);
   expect(formatReport(found).split('\n')).toEqual([
     'Warning: Ingress default/simulated',
     expect.stringMatching(/^ {2}NoAddress: .*ingress is off/),
     'Warning: Ingress default/edited',
     expect.stringMatching(/^ {2}NoAddress: /),
-    'Warning: HTTPRoute default/waiting',
-    expect.stringMatching(/^ {2}NotAccepted: .*Gateway API/),
     'Ingress default/web (a.example): https://a-0123456789ab-default.apps.example/',
     'Ingress default/web: https://b-0123456789ab-default.apps.example/',
     expect.stringMatching(/^Simulated: No container runs/),

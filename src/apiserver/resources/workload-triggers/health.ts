@@ -2,6 +2,7 @@
 import { isAggregated } from '../../../machinery/api/api-service.ts';
 import { at, objects, size } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { GATEWAY_CONTROLLER, GATEWAY_GROUP } from '../../../machinery/meta/gateway.ts';
 import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { became, edited, groupKindOf, isNew, statesOf, type Triggered } from '../change.ts';
@@ -15,7 +16,7 @@ import type { Triggers, WorkloadChange } from './types.ts';
 
 /** The index term of the pods and workloads that are failing, or can come to fail without another write. */
 export const FAILING = 'failing';
-/** The index term of the Ingresses, webhooks and aggregated APIs that depend on a Service. */
+/** The index term of the Ingresses, HTTPRoutes, webhooks and aggregated APIs that depend on a Service. */
 export const EXPOSED = 'exposed';
 /** Changes within this interval share an item, and so one write in `system`. */
 const BATCH_MS = 5_000;
@@ -43,13 +44,23 @@ const hookedServices = ({ webhooks }: KubeObject): JsonValue | undefined => {
   return configs.length > 0 ? configs : undefined;
 };
 
+const [INGRESS, HTTP_ROUTE] = ['networking.k8s.io/Ingress', `${GATEWAY_GROUP}/HTTPRoute`];
+
+const routing = ({ spec = null, status = null, metadata }: KubeObject): JsonValue => [
+  spec,
+  status,
+  metadata.annotations ?? null,
+  metadata.deletionTimestamp ?? null,
+];
+
+/** Its status changes with its problems, also if their cause is another object. */
+const isEdgeRoute = ({ status }: KubeObject): boolean =>
+  objects(at(status, 'parents')).some(({ controllerName }) => controllerName === GATEWAY_CONTROLLER);
+
 /** By kind: what the verdict reads of an object, or undefined if it leads to no Service. */
 const ENTRY_POINTS: ReadonlyMap<string, (object: KubeObject) => JsonValue | undefined> = new Map([
-  [
-    'networking.k8s.io/Ingress',
-    ({ spec = null, status = null, metadata }: KubeObject) =>
-      size(at(status, 'loadBalancer', 'ingress')) > 0 ? [spec, status, metadata.annotations ?? null] : undefined,
-  ],
+  [INGRESS, (one: KubeObject) => (size(at(one, 'status', 'loadBalancer', 'ingress')) > 0 ? routing(one) : undefined)],
+  [HTTP_ROUTE, (one: KubeObject) => (isEdgeRoute(one) ? routing(one) : undefined)],
   ['admissionregistration.k8s.io/ValidatingWebhookConfiguration', hookedServices],
   ['admissionregistration.k8s.io/MutatingWebhookConfiguration', hookedServices],
   [
@@ -122,7 +133,8 @@ export const healthTriggers: Triggers = {
     [...ENTRY_POINTS].map(([kind, view]) => [
       kind,
       (change: WorkloadChange) => [
-        changes(change, view) && countWork(change.now?.getTime(), kind.endsWith('/Ingress') ? '' : 'probe'),
+        changes(change, view) &&
+          countWork(change.now?.getTime(), kind === INGRESS || kind === HTTP_ROUTE ? '' : 'probe'),
       ],
     ]),
   ),
