@@ -1,6 +1,9 @@
 /** Keeps the report of `gunwale cluster check` current. */
+import { at, objects, text } from '../../machinery/api/fields.ts';
+import type { JsonObject } from '../../machinery/api/object.ts';
+import { GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
 import { Forbidden, type Get, namespacedResourceOf } from '../../management/check/read.ts';
-import { type Report, readIngressReport, readReport } from '../../management/check/report.ts';
+import { type Report, readIngressReport, readReport, readRouteReport } from '../../management/check/report.ts';
 import { type Api, hasStatus } from './client.ts';
 import { type Source, sleep } from './subscription.ts';
 
@@ -9,14 +12,32 @@ const INTERVAL_MS = { min: 1_500, max: 15_000 };
 /** So that a large cluster is not read without pause. */
 const IDLE_FACTOR = 5;
 
-type Scope = 'all' | 'workloads' | 'ingresses';
+const READERS = { all: readReport, workloads: readReport, ingresses: readIngressReport, routes: readRouteReport };
+type Scope = keyof typeof READERS;
 
 export interface LiveReport extends Report {
   /** Names the resources that the user may not list. */
   unchecked: string | undefined;
 }
 
-async function read(api: Api, namespace: string, scope: Scope, signal: AbortSignal): Promise<LiveReport> {
+/** A browser logs each 404 as an error, so the Gateway API is asked only once `/apis` has listed it. */
+function withoutMissingVersions(get: Get, served: Set<string>): Get {
+  return async (path, isOptional) => {
+    const isVersion = path.startsWith(`/apis/${GATEWAY_GROUP}/`) && !path.includes('?');
+    if (isVersion && !served.has(path))
+      for (const { versions } of objects(at((await get('/apis', true)) as JsonObject | undefined, 'groups')))
+        for (const { groupVersion } of objects(versions)) served.add(`/apis/${text(groupVersion)}`);
+    return isVersion && !served.has(path) ? undefined : get(path, isOptional);
+  };
+}
+
+async function read(
+  api: Api,
+  namespace: string,
+  scope: Scope,
+  served: Set<string>,
+  signal: AbortSignal,
+): Promise<LiveReport> {
   const forbidden = new Forbidden(namespace);
   const get: Get = (path, isOptional) =>
     api.json(path, { signal }).catch((error: unknown) => {
@@ -25,7 +46,7 @@ async function read(api: Api, namespace: string, scope: Scope, signal: AbortSign
       if (hasStatus(error, 403)) forbidden.add(path);
     });
   const options = { namespace, onlyWorkloads: scope === 'workloads' };
-  const report = await (scope === 'ingresses' ? readIngressReport : readReport)(get, options);
+  const report = await READERS[scope](withoutMissingVersions(get, served), options);
   return { ...report, unchecked: forbidden.note };
 }
 
@@ -35,13 +56,14 @@ export const failedIn = (report: Report | undefined): Report['notReady'] =>
 
 export function liveReport(api: Api, namespace: string, scope: Scope = 'all'): Source<LiveReport> {
   return async (emit, signal) => {
+    const served = new Set<string>();
     for (let [last, interval] = ['', 0]; ; ) {
       const startedAt = performance.now();
-      const report = await read(api, namespace, scope, signal);
-      const text = JSON.stringify(report);
+      const report = await read(api, namespace, scope, served, signal);
+      const json = JSON.stringify(report);
       emit(report);
-      interval = text === last ? Math.min(interval * 1.5, INTERVAL_MS.max) : INTERVAL_MS.min;
-      last = text;
+      interval = json === last ? Math.min(interval * 1.5, INTERVAL_MS.max) : INTERVAL_MS.min;
+      last = json;
       await sleep(Math.max(interval, IDLE_FACTOR * (performance.now() - startedAt)), signal);
     }
   };

@@ -1,8 +1,10 @@
-/** The list of Ingresses, with the URLs at which the edge serves them. */
+/** Ingresses, HTTPRoutes and Gateways, with the URLs at which the edge serves them. */
 
 import { Fragment, type VNode } from 'preact';
 import { lineOf } from '../../apiserver/resources/pod-warnings.ts';
+import { at, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
 import {
   INGRESS_LINKS_PATH,
   INGRESS_STATE_PATH,
@@ -12,12 +14,15 @@ import {
   ingressClassOf,
   ingressUrls,
   ruleHostsOf,
+  SERVED_KINDS,
+  type ServedKind,
 } from '../../machinery/meta/ingress.ts';
+import { labelOf } from '../../management/check/findings.ts';
 import type { Access } from '../access.ts';
 import { type Api, hasStatus } from '../api/client.ts';
 import { keyOf, liveList } from '../api/live.ts';
 import { liveReport } from '../api/report.ts';
-import { collectionPath, objectHref, type ResourceRef, type ResourceType } from '../api/resources.ts';
+import { collectionPath, objectHref, qualifiedName, type ResourceRef, type ResourceType } from '../api/resources.ts';
 import { once, useSource } from '../api/subscription.ts';
 import { NoMatch, searched, Truncated } from '../components/search.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
@@ -27,16 +32,26 @@ import { Badge, Causes } from '../components/values.tsx';
 import { inNamespace, namespaceAdvice } from './namespace.tsx';
 
 export const INGRESSES: ResourceRef = { group: 'networking.k8s.io', version: 'v1', resource: 'ingresses' };
+const gatewayApi = (resource: string): ResourceRef => ({ group: GATEWAY_GROUP, version: 'v1', resource });
+export const SERVED: Record<ServedKind, ResourceRef> = {
+  Ingress: INGRESSES,
+  HTTPRoute: gatewayApi('httproutes'),
+  Gateway: gatewayApi('gateways'),
+};
 /** Short, because the link may outlive a session that is revoked. */
 const LINK_SECONDS = 3600;
 
 export const isIngresses = ({ group, resource }: Partial<ResourceRef>): boolean =>
   group === INGRESSES.group && resource === INGRESSES.resource;
 
+export const servedKindOf = (type: ResourceRef): ServedKind | undefined =>
+  SERVED_KINDS.find((kind) => qualifiedName(SERVED[kind]) === qualifiedName(type));
+
 interface Props {
   access: Access;
   api: Api;
   type: ResourceType;
+  kind: ServedKind;
   namespace: string;
 }
 
@@ -46,8 +61,13 @@ interface LinkProps extends Omit<Props, 'type'> {
 }
 
 /** A tenant can write any host into the status, so a link is used only as the server has returned it. */
-async function destinationOf({ access, api, namespace, name, url }: LinkProps): Promise<string> {
-  const body: IngressLinkRequest = { namespace, name, expirationSeconds: LINK_SECONDS };
+async function destinationOf({ access, api, kind, namespace, name, url }: LinkProps): Promise<string> {
+  const body: IngressLinkRequest = {
+    ...(kind !== 'Ingress' && { kind }),
+    namespace,
+    name,
+    expirationSeconds: LINK_SECONDS,
+  };
   const creator = await access.lasting(api.cluster, LINK_SECONDS);
   try {
     const { links } = await creator.json<IngressLinks>(INGRESS_LINKS_PATH, { method: 'POST', body });
@@ -55,7 +75,7 @@ async function destinationOf({ access, api, namespace, name, url }: LinkProps): 
     if (link === undefined) throw new Error('The cluster does not serve this URL.');
     return link.url;
   } catch (error) {
-    // A public Ingress needs no link, and a private one says what is missing.
+    // A public application needs no link, and a private one says what is missing.
     if (hasStatus(error, 403)) return url;
     throw error;
   }
@@ -71,7 +91,7 @@ function follow(event: Event, destination: () => Promise<string>): void {
     (url) => tab.location.replace(url),
     (error: Error) => {
       tab.close();
-      notify(`The Ingress cannot be opened: ${error.message}`);
+      notify(`The URL cannot be opened: ${error.message}`);
     },
   );
 }
@@ -102,32 +122,77 @@ const ACCESS = {
   off: undefined,
 };
 
-export function IngressTable({ access, api, type, namespace }: Props): VNode {
-  const state = useSource(() => liveList<KubeObject>(api, collectionPath(type, namespace)), [api, namespace]);
+const DETAILS: Record<ServedKind, { title: string; of(one: KubeObject): string; hosts(one: KubeObject): string[] }> = {
+  Ingress: { title: 'Class', of: ingressClassOf, hosts: ruleHostsOf },
+  HTTPRoute: {
+    title: 'Parents',
+    of: ({ spec }) => [...new Set(objects(at(spec, 'parentRefs')).map(({ name }) => text(name)))].join(', '),
+    hosts: ({ spec }) => texts(at(spec, 'hostnames')),
+  },
+  Gateway: {
+    title: 'Class',
+    of: ({ spec }) => text(at(spec, 'gatewayClassName')),
+    hosts: ({ spec }) => objects(at(spec, 'listeners')).map(({ hostname }) => text(hostname)),
+  },
+};
+
+interface Addresses {
+  namesOf(object: KubeObject): { host: string; url: string }[];
+  /** Its URLs and problems. */
+  show(object: KubeObject): VNode;
+}
+
+/** An Ingress has its URLs in its status. Those of the other kinds come from the report. */
+function useAddresses({ access, api, kind, namespace }: Omit<Props, 'type'>): Addresses {
   const { value: edge } = useSource(
     () => once((signal) => api.json<IngressState>(INGRESS_STATE_PATH, { signal })),
     [api],
   );
-  const { value: report } = useSource(() => liveReport(api, namespace, 'ingresses'), [api, namespace]);
-  const problems = Map.groupBy(report?.warnings.filter(({ kind }) => kind === type.kind) ?? [], ({ namespace, name }) =>
-    keyOf({ metadata: { namespace, name } }),
-  );
-  const urlsOf = (ingress: KubeObject): VNode => {
-    const { namespace = '', name = '' } = ingress.metadata;
-    const [urls, hosts] = [ingressUrls(ingress), ruleHostsOf(ingress)];
+  const scope = kind === 'Ingress' ? 'ingresses' : 'routes';
+  const { value: report } = useSource(() => liveReport(api, namespace, scope), [api, namespace, scope]);
+  const [problems, listed] = [
+    Map.groupBy(report?.warnings ?? [], labelOf),
+    Map.groupBy(report?.ingresses ?? [], labelOf),
+  ];
+  const subjectOf = ({ metadata }: KubeObject) => ({ kind, namespace: metadata.namespace!, name: metadata.name! });
+  const namesOf: Addresses['namesOf'] = (object) => {
+    if (kind !== 'Ingress') return listed.get(labelOf(subjectOf(object))) ?? [];
+    const [urls, hosts] = [ingressUrls(object), ruleHostsOf(object)];
+    return urls.map((url, i) => ({ url, host: urls.length === hosts.length ? hosts[i]! : '' }));
+  };
+  const show = (object: KubeObject): VNode => {
+    const [subject, names] = [subjectOf(object), namesOf(object)];
     return (
       <>
-        {urls.map((url, i) => (
+        {names.map(({ url, host }) => (
           <p key={url} class="route">
-            <IngressLink access={access} api={api} namespace={namespace} name={name} url={url} />{' '}
-            {edge && ACCESS[edge.mode]} <span class="muted">{urls.length === hosts.length && hosts[i]}</span>
+            <IngressLink access={access} api={api} {...subject} url={url} /> {edge && ACCESS[edge.mode]}{' '}
+            <span class="muted">{host}</span>
           </p>
         ))}
-        {urls.length === 0 && <p class="muted">{hosts.filter(Boolean).join(', ')}</p>}
-        <Causes lines={problems.get(keyOf(ingress))?.map(lineOf) ?? []} />
+        {names.length === 0 && <p class="muted">{DETAILS[kind].hosts(object).filter(Boolean).join(', ')}</p>}
+        <Causes lines={problems.get(labelOf(subject))?.map(lineOf) ?? []} />
       </>
     );
   };
+  return { namesOf, show };
+}
+
+export function ServedUrls({ object, ...props }: Omit<Props, 'type'> & { object: KubeObject }): VNode {
+  return (
+    <section class="card health" aria-label="URLs">
+      <h3>URLs</h3>
+      {useAddresses(props).show(object)}
+    </section>
+  );
+}
+
+export function IngressTable(props: Props): VNode {
+  const { api, type, kind, namespace } = props;
+  const state = useSource(() => liveList<KubeObject>(api, collectionPath(type, namespace)), [api, namespace]);
+  const [{ namesOf, show }, details] = [useAddresses(props), DETAILS[kind]];
+  const wordsOf = (one: KubeObject): string =>
+    [keyOf(one), ...details.hosts(one), ...namesOf(one).map(({ url }) => url)].join(' ');
   const columns: TableColumn<KubeObject>[] = [
     {
       title: 'Name',
@@ -141,23 +206,27 @@ export function IngressTable({ access, api, type, namespace }: Props): VNode {
       order: ({ metadata }) => metadata.namespace!,
       cell: ({ metadata }) => metadata.namespace,
     },
-    { title: 'URL', class: 'wrap long', cell: urlsOf },
-    { title: 'Class', class: 'optional', order: ingressClassOf, cell: ingressClassOf },
+    { title: 'URL', class: 'wrap long', cell: show },
+    { title: details.title, class: 'optional', order: details.of, cell: details.of },
     { ...AGE_COLUMN, class: 'optional' },
   ];
   return (
     <Loaded state={state} forbidden={namespaceAdvice()}>
       {({ items, truncated }) => {
         if (items.length === 0)
-          return <Notice title={`No ingresses ${inNamespace()}`}>They appear here as soon as they are created.</Notice>;
-        const found = searched(items, (one) => [keyOf(one), ...ruleHostsOf(one), ...ingressUrls(one)].join(' '));
+          return (
+            <Notice title={`No ${type.resource} ${inNamespace()}`}>
+              They appear here as soon as they are created.
+            </Notice>
+          );
+        const found = searched(items, wordsOf);
         return (
           <>
             {truncated && <Truncated />}
             {found.length === 0 ? (
               <NoMatch />
             ) : (
-              <Table label="ingresses" items={found} columns={columns} keyOf={keyOf} />
+              <Table label={type.resource} items={found} columns={columns} keyOf={keyOf} />
             )}
           </>
         );

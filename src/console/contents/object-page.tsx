@@ -1,8 +1,9 @@
-/** One object: its YAML and events, a workload's pods, a pod's logs. */
+/** One object: its YAML and events, a workload's pods, a pod's logs, a route's URLs. */
 
 import type { VNode } from 'preact';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { selectorString } from '../../machinery/printers/format.ts';
+import type { Access } from '../access.ts';
 import type { Api } from '../api/client.ts';
 import { fieldTerm, liveObject } from '../api/live.ts';
 import {
@@ -21,6 +22,7 @@ import { Tabs } from '../components/tabs.tsx';
 import { param } from '../route.ts';
 import { Events } from './events.tsx';
 import { PodHealth, WorkloadHealth } from './health.tsx';
+import { ServedUrls, servedKindOf } from './ingresses.tsx';
 import { Logs, type Pod } from './logs.tsx';
 import { ResourceTable } from './resource-table.tsx';
 import { WORKLOADS, type Workload } from './rollout.ts';
@@ -30,6 +32,7 @@ const PODS = { ...core('pods'), namespaced: true };
 const VIEWS = { pods: 'Pods', logs: 'Logs', yaml: 'YAML', events: 'Events' };
 
 interface Props {
+  access: Access;
   api: Api;
   type: ResourceType;
   namespace: string;
@@ -64,8 +67,9 @@ export function ObjectPage(props: Props): VNode {
   );
 }
 
-function Views({ api, type, namespace, name, object }: Props & { object: KubeObject }): VNode {
+function Views({ access, api, type, namespace, name, object }: Props & { object: KubeObject }): VNode {
   const kind = WORKLOADS.find((one) => qualifiedName(one) === qualifiedName(type))?.kind;
+  const served = servedKindOf(type);
   const workload = object as unknown as Workload;
   const first = kind ? (['pods'] as const) : isCore(type, 'pods') ? (['logs'] as const) : [];
   const views = [...first, 'yaml', 'events'] as const;
@@ -77,6 +81,7 @@ function Views({ api, type, namespace, name, object }: Props & { object: KubeObj
     <>
       {kind && <WorkloadHealth api={api} kind={kind} workload={workload} />}
       {isCore(type, 'pods') && <PodHealth pod={object} />}
+      {served && <ServedUrls access={access} api={api} kind={served} namespace={namespace} object={object} />}
       <div class="toolbar">
         <Tabs label="View" style="segments" tabs={tabs} current={view!} />
         {view === 'yaml' && (

@@ -13,7 +13,7 @@ import { Loaded } from '../components/states.tsx';
 import { Badge, Causes, type Tone } from '../components/values.tsx';
 import { count } from '../format.ts';
 import { href, param } from '../route.ts';
-import { INGRESSES, IngressLink } from './ingresses.tsx';
+import { IngressLink, SERVED } from './ingresses.tsx';
 import { inNamespace, NamespacePicker, namespaceAdvice } from './namespace.tsx';
 import { WORKLOADS } from './rollout.ts';
 
@@ -25,7 +25,7 @@ const LINKED: ReadonlyMap<string, ResourceRef> = new Map<string, ResourceRef>([
   ['Pod', core('pods')],
   ['PersistentVolumeClaim', core('persistentvolumeclaims')],
   ['Service', core('services')],
-  ['Ingress', INGRESSES],
+  ...Object.entries(SERVED),
   ['NetworkPolicy', { group: 'networking.k8s.io', version: 'v1', resource: 'networkpolicies' }],
 ]);
 
@@ -115,10 +115,11 @@ function Readiness({ api, report }: { api: Api; report: LiveReport }): VNode {
 
 function Findings({ access, api, report }: Props & { report: LiveReport }): VNode {
   const urls = report.ingresses.map((one) => (
-    <li key={one.url}>
+    <li key={`${labelOf(one)} ${one.url}`}>
       <IngressLink access={access} api={api} {...one} />
       <p class="muted">
-        {one.host || 'Any host'}, from the Ingress {one.name} in {one.namespace}
+        {one.host || 'Any host'}, from the {one.kind}{' '}
+        <a href={objectHref(api, SERVED[one.kind], { ...one })}>{one.name}</a> in {one.namespace}
       </p>
     </li>
   ));
@@ -142,7 +143,7 @@ function Findings({ access, api, report }: Props & { report: LiveReport }): VNod
         />
       )}
       <Card label="URLs" title="URLs" entries={urls}>
-        {urls.length === 0 && <p class="muted">No Ingress {inNamespace()} has a URL.</p>}
+        {urls.length === 0 && <p class="muted">No Ingress or HTTPRoute {inNamespace()} has a URL.</p>}
       </Card>
       {warnings.length > 0 && <Card label="Warnings" title="Warnings" tone="warn" entries={warnings} />}
     </div>

@@ -8,7 +8,7 @@ import { Command, commandLine } from '../components/command.tsx';
 import { Search } from '../components/search.tsx';
 import { Loaded } from '../components/states.tsx';
 import { param } from '../route.ts';
-import { IngressTable, isIngresses } from './ingresses.tsx';
+import { IngressTable, servedKindOf } from './ingresses.tsx';
 import { NamespacePicker, namespaceFlags } from './namespace.tsx';
 import { ObjectPage } from './object-page.tsx';
 import { ResourceTable } from './resource-table.tsx';
@@ -27,7 +27,9 @@ export function ResourcePage({ access, api, name, ...ref }: Props): VNode {
       {(type) => {
         const namespace = type.namespaced ? param('namespace') : '';
         const key = [qualifiedName(type), namespace, name].join('/');
-        if (name !== undefined) return <ObjectPage key={key} api={api} type={type} namespace={namespace} name={name} />;
+        const kind = servedKindOf(type);
+        if (name !== undefined)
+          return <ObjectPage key={key} access={access} api={api} type={type} namespace={namespace} name={name} />;
         return (
           <>
             <div class="subheading">
@@ -41,8 +43,8 @@ export function ResourcePage({ access, api, name, ...ref }: Props): VNode {
               {type.namespaced && <NamespacePicker api={api} />}
               <Search label={`Search ${resource}`} />
             </div>
-            {isIngresses(type) ? (
-              <IngressTable key={key} access={access} api={api} type={type} namespace={namespace} />
+            {kind ? (
+              <IngressTable key={key} access={access} api={api} type={type} kind={kind} namespace={namespace} />
             ) : (
               <ResourceTable key={key} api={api} type={type} namespace={namespace} />
             )}
