@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import { BARE_DEFINITIONS, gateway, httpRoute } from '../../support/bare-routes.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { startDeployment } from './hosted-previews.ts';
 import { expectNoTrace } from './leftovers.ts';
@@ -78,6 +79,30 @@ test("the outputs have a clone's URLs, and the summary also those of later steps
 
 - \`default/api (*.example.com)\`: <${later}>
 - \`default/web (*.example.com)\`: <${url}>
+`);
+});
+
+test("without an Ingress, the output is a route's URL and not its Gateway's address", async () => {
+  const { server, operator, jobFor } = await hosted();
+  const apply = (items: object[]): string =>
+    `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | kubectl --kubeconfig staging create -f -`;
+  const rule = { backendRefs: [{ name: 'missing', port: 80 }] };
+  await operator(`gunwale cluster update staging --ingress=private
+    ${apply(BARE_DEFINITIONS)}; ${apply([gateway('edge')[1], httpRoute('web', rule)[1]])}`);
+  const job = jobFor(event);
+  await job.run(use({ server, from: 'staging' }));
+  const { name, 'ingress-url': url, 'ingress-urls': all } = job.results[0]!.outputs;
+  const [route, edge] = JSON.parse(all!);
+  expect([route, edge.kind]).toEqual([
+    { kind: 'HTTPRoute', namespace: 'default', name: 'web', host: '', url },
+    'Gateway',
+  ]);
+  expect(await job.finish()).toEqual([]);
+  expect(job.summary).toMatch(/has failed the check.*Not ready: HTTPRoute default\/web .*ServiceNotFound/s);
+  expect(job.summary).toContain(`### URLs of cluster ${name}
+
+- \`HTTPRoute default/web\`: <${url}>
+- \`Gateway default/edge\`: <${edge.url}>
 `);
 });
 

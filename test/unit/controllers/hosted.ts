@@ -7,6 +7,7 @@ import { isolateError } from '../../../src/apiserver/tenants/isolate-errors.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import { loopConnection } from '../../../src/deployment/objects.ts';
 import type { TenantUid } from '../../../src/machinery/api/identity.ts';
+import type { Bindings } from '../../../src/protocol/bindings.ts';
 import { putGeneration } from '../../../src/protocol/services/loops-generation.ts';
 import { generationOfName, loopsName, tenantOfName } from '../../../src/protocol/services/loops-object.ts';
 import { CLUSTERS, Management, manifest } from '../management/lifecycle/support.ts';
@@ -201,8 +202,8 @@ export class Host {
     this.system = this.#loopsOf(deployment.system.ref.uid);
   }
 
-  static async start(): Promise<Host> {
-    return new Host(await Management.start());
+  static async start(bindings?: Bindings): Promise<Host> {
+    return new Host(await Management.start(bindings));
   }
 
   get now(): number {

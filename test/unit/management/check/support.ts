@@ -27,7 +27,7 @@ export class Preview {
   }
 
   static async start(settings: object = {}): Promise<Preview> {
-    const host = await Host.start();
+    const host = await Host.start({ GUNWALE_INGRESS_DOMAIN: 'apps.example' });
     return new Preview(host, await host.create('shop', { settings: { simulatedNodes: 2, ...settings } }));
   }
 

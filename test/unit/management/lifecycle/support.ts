@@ -10,6 +10,7 @@ import { reconcileHere } from '../../../../src/management/lifecycle/runs/reconci
 import { ClusterScheduler } from '../../../../src/management/lifecycle/runs/scheduler.ts';
 import { isStopOnly } from '../../../../src/management/lifecycle/runs/target.ts';
 import type { ReconcileStep, RunResult } from '../../../../src/management/operations.ts';
+import type { Bindings } from '../../../../src/protocol/bindings.ts';
 import type { Answer } from '../../../support/app.ts';
 import { type MemoryDeployment, memoryDeployment } from '../../../support/memory-deployment.ts';
 
@@ -52,8 +53,8 @@ export class Management {
     this.restart();
   }
 
-  static async start(): Promise<Management> {
-    const management = new Management(await memoryDeployment());
+  static async start(bindings?: Bindings): Promise<Management> {
+    const management = new Management(await memoryDeployment(bindings));
     await management.settle();
     return management;
   }
