@@ -1,7 +1,8 @@
 // Leaves re2js's large tables of Unicode classes out of the console, because a browser has the same data.
 import { readFileSync } from 'node:fs';
 
-const LARGE_TABLE = /(\w{1,40}): \(\) => new UnicodeRangeTable\(decodeRanges\("[^"]{100,9999}", \w{4,5}\)\)/g;
+/** Each table is one line. The small ones stay, because an older browser may not know a new script. */
+const MAX_KEPT_LINE = 180;
 
 /** Runs in the page, once for each class that a pattern names. Gives the first and the last code point of each range. */
 function rangesOf(pattern) {
@@ -24,7 +25,13 @@ function withoutTables(source) {
   const computed = (start, end, property) =>
     source
       .slice(start, end)
-      .replace(LARGE_TABLE, `$1: () => new UnicodeRangeTable(rangesOf(/\\p{${property}$1}/u), true)`);
+      .split('\n')
+      .map((line) => {
+        const name = line.split(':')[0].trim();
+        const table = `${name}: () => new UnicodeRangeTable(rangesOf(/\\p{${property}${name}}/u), true),`;
+        return line.length > MAX_KEPT_LINE ? table : line;
+      })
+      .join('\n');
   const tables = computed(categories, scripts, '') + computed(scripts, rest, 'Script=');
   return `${source.slice(0, categories)}${tables}${source.slice(rest)}\n${rangesOf}`;
 }

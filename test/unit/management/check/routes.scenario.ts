@@ -78,7 +78,10 @@ test('without ingress a route only gets a warning, and it counts while ingress i
 
 test('the controller asks for no routes while there are none', async () => {
   const [preview, asked] = [await started(), [] as string[]];
-  preview.loops.hangsAt = (action) => (asked.push(action), false);
+  preview.loops.hangsAt = (action) => {
+    asked.push(action);
+    return false;
+  };
   await preview.ingress('web');
   expect(await preview.report()).toMatch(/Ingress default\/web/);
   expect(asked.filter((one) => one.includes('/gunwale/webhooks')).length).toBeGreaterThan(0);
