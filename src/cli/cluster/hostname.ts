@@ -44,7 +44,7 @@ async function readNames(client: Client, { kind, name }: Served, flags: Flags): 
   const [{ namespace }, sent] = [flags, kindParameter(kind)];
   const query = new URLSearchParams({ ...sent, namespace, name });
   for (const host of flags.host ?? []) query.append('host', host);
-  const response = await client.json<IngressNames & { kind?: string }>('GET', `${INGRESS_NAMES_PATH}?${query}`);
+  const response = await client.json<IngressNames>('GET', `${INGRESS_NAMES_PATH}?${query}`);
   // A server of 0.4.0 ignores the kind, and gives an Ingress's names.
   if (sent.kind !== undefined && response.kind !== sent.kind) throw new UsageError(TOO_OLD);
   if (kind === undefined && (await isOnlyRoute(client, namespace, name)))

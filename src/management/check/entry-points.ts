@@ -31,7 +31,7 @@ const FROM_ANNOTATION = 'use-annotation';
 
 export interface EntryPoint extends Subject {
   backends: Reference[];
-  /** Of an HTTPRoute: why some of its visitors get 500, whatever its backends do. */
+  /** Of an HTTPRoute: why the edge gives its visitors an error, whatever its backends do. */
   failures?: string[];
   /** The route that sends it a request. */
   probe?: string;

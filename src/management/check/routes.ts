@@ -61,9 +61,10 @@ async function listGatewayApi(get: Get): Promise<Listed[]> {
   return listed.length === 0 ? [] : [...listed, ...(await listVersion(get, 'v1alpha2', known))];
 }
 
-/** Undefined for a route that nobody can visit, and for one that the edge answers by itself. */
+/** Undefined for a route without a failure that nobody can visit, or that the edge answers by itself. */
 function entryOf(subject: Subject, { names, failures, backends }: RouteEntry, version = ''): EntryPoint | undefined {
-  if (subject.kind !== 'HTTPRoute' || names.length === 0 || failures.length + backends.length === 0) return undefined;
+  const leadsToPods = names.length > 0 && backends.length > 0;
+  if (subject.kind !== 'HTTPRoute' || !(leadsToPods || failures.length > 0)) return undefined;
   const probe = `${INGRESS_PROBES_PATH}?${new URLSearchParams({ ...subject })}`;
   return { ...subject, backends, failures: failures.map(lineOf), isAtEdge: true, probe, version };
 }

@@ -2,7 +2,7 @@
 import { isAggregated } from '../../../machinery/api/api-service.ts';
 import { at, objects, size } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
-import { GATEWAY_CONTROLLER, GATEWAY_GROUP } from '../../../machinery/meta/gateway.ts';
+import { GATEWAY_GROUP, ownParentsOf } from '../../../machinery/meta/gateway.ts';
 import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { became, edited, groupKindOf, isNew, statesOf, type Triggered } from '../change.ts';
@@ -53,14 +53,11 @@ const routing = ({ spec = null, status = null, metadata }: KubeObject): JsonValu
   metadata.deletionTimestamp ?? null,
 ];
 
-/** Its status changes with its problems, also if their cause is another object. */
-const isEdgeRoute = ({ status }: KubeObject): boolean =>
-  objects(at(status, 'parents')).some(({ controllerName }) => controllerName === GATEWAY_CONTROLLER);
-
 /** By kind: what the verdict reads of an object, or undefined if it leads to no Service. */
 const ENTRY_POINTS: ReadonlyMap<string, (object: KubeObject) => JsonValue | undefined> = new Map([
   [INGRESS, (one: KubeObject) => (size(at(one, 'status', 'loadBalancer', 'ingress')) > 0 ? routing(one) : undefined)],
-  [HTTP_ROUTE, (one: KubeObject) => (isEdgeRoute(one) ? routing(one) : undefined)],
+  // Its status changes with its problems, also if their cause is another object.
+  [HTTP_ROUTE, (one: KubeObject) => (ownParentsOf(one).length > 0 ? routing(one) : undefined)],
   ['admissionregistration.k8s.io/ValidatingWebhookConfiguration', hookedServices],
   ['admissionregistration.k8s.io/MutatingWebhookConfiguration', hookedServices],
   [

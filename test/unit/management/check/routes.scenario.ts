@@ -25,7 +25,9 @@ const conditionOf = async ({ host }: Preview) => (await host.condition('shop', '
 test('the report and the condition follow an HTTPRoute to its pods, as each link is mended', async () => {
   const preview = await started();
   await preview.api.create(...httpRoute('web', TO_WEB));
-  expect(await preview.report()).toMatchInlineSnapshot();
+  expect(await preview.report()).toMatch(
+    /^Not ready: HTTPRoute default\/web .*\n {2}ServiceNotFound: .*\nHTTPRoute default\/web: \S+\n$/,
+  );
   expect(await conditionOf(preview)).toBe('1 HTTPRoute is failing');
   await preview.service('web', { selector: { app: 'wbe' } });
   expect(await preview.report()).toMatch(/^Not ready: HTTPRoute default\/web .*\n {2}NoPodSelected: /);
@@ -34,12 +36,18 @@ test('the report and the condition follow an HTTPRoute to its pods, as each link
   const filters = [{ type: 'ExtensionRef', extensionRef: { group: 'example.com', kind: 'Auth', name: 'a' } }];
   const rules = [TO_WEB, { ...TO_WEB, filters, matches: [{ path: { type: 'PathPrefix', value: '/admin' } }] }];
   await preview.api.mergePatch(`${ROUTES}/web`, { spec: { rules } });
-  expect(await preview.report()).toMatchInlineSnapshot();
+  expect(await preview.report()).toMatch(
+    /^Warning: HTTPRoute default\/web\n {2}UnsupportedValue: rule 2 .*\nHTTPRoute /,
+  );
+  await preview.api.mergePatch(`${ROUTES}/web`, { spec: { rules: rules.slice(1) } });
+  expect(await preview.report()).toMatch(
+    /^Not ready: HTTPRoute default\/web .*\n {2}UnsupportedValue: rule 1 .*\nHTTPRoute /,
+  );
   await preview.api.delete(`${ROUTES}/web`, {});
   expect([await preview.report(60), await preview.loops.outbox()]).toEqual(['', []]);
 });
 
-test("a grant and a Gateway in which nothing else changes move the route's verdict", async () => {
+test("a Gateway or a grant alone changes a route's verdict, also in the report of one namespace", async () => {
   const preview = await started();
   const spec = {
     parentRefs: [{ name: 'edge' }],

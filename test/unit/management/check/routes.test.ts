@@ -104,6 +104,18 @@ test.each([
   ]);
 });
 
+test('a failure fails a route that has no name, and is not repeated as a warning', async () => {
+  const failures = [{ reason: 'TooManyRules', message: 'too many' }];
+  const { get } = server({
+    ...installed('v1', { HTTPRoute: [object('web')] }),
+    ...Object.fromEntries([SERVICES, SLICES].map((path) => [path, { items: [] }])),
+    [ROUTE_REPORT_PATH]: { entries: [entry('HTTPRoute', 'web', { names: [], problems: failures, failures })] },
+  });
+  expect(formatReport(await readReport(get))).toBe(
+    'Not ready: HTTPRoute a/web (does not answer)\n  TooManyRules: too many\n',
+  );
+});
+
 test('routes cost one call without their CRDs, three without objects, and then one for each namespace', async () => {
   const callsWith = async (responses: Record<string, unknown>) => {
     const { get, calls } = server(responses);
