@@ -5,7 +5,7 @@ import { audit, link, row, sees, visit } from './browser.ts';
 import { grant, startServer } from './server.ts';
 
 const pageOf = (path: string): string => `--page=/clusters/shop/resources/gateway.networking.k8s.io/v1/${path}`;
-/** A visitor who is let in gets 404 at `/`. */
+/** A visitor who is let in gets 404 at `/`. A link opens at `/api`, which gives 500. */
 const ELSEWHERE = { matches: [{ path: { type: 'PathPrefix', value: '/api' } }] };
 
 const server = await startServer();
@@ -24,13 +24,13 @@ const ofGateway = `${await hostname('gtw/edge')}/`;
 
 async function statusAfterClick(page: Page, target: string): Promise<number> {
   const [tab] = await Promise.all([page.context().waitForEvent('page'), link(page, target).click()]);
-  await tab.waitForURL(target);
+  await tab.waitForURL((one) => one.href.startsWith(target) && one.search === '');
   return (await tab.goto(target))!.status();
 }
 
 test('the overview has the URLs and failures of routes, and leads to their pages, where a click opens one', async () => {
   const { page, expectErrors } = await visit(await server.link());
-  expectErrors(/404.*ingress\.localhost/);
+  expectErrors(/(?:404|500).*ingress\.localhost/);
   await link(page, 'shop').click();
   await sees(page, '1 HTTPRoute is not ready');
   await link(page, ofGateway).waitFor();
@@ -47,7 +47,7 @@ test('the overview has the URLs and failures of routes, and leads to their pages
 
 test("a Gateway's page opens its address", async () => {
   const { page, expectErrors } = await visit(await server.link('--cluster=shop', pageOf('gateways')));
-  expectErrors(/404.*ingress\.localhost/);
+  expectErrors(/(?:404|500).*ingress\.localhost/);
   expect(await statusAfterClick(page, ofGateway)).toBe(404);
 });
 
@@ -69,7 +69,7 @@ test("the command's links open a route and a Gateway, and a bare name finds the 
     ['gateways.gateway.networking.k8s.io/edge', ofGateway],
   ] as const) {
     const { page, expectErrors } = await visit('about:blank');
-    expectErrors(/404/);
+    expectErrors(/404|500/);
     await page.goto(await server.run('cluster', 'link', 'shop', name));
     expect((await page.goto(target))!.status(), name).toBe(404);
   }

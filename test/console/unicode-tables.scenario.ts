@@ -14,7 +14,7 @@ test('a pattern with a Unicode class matches in the browser what it matches at t
   const options = { bundle: true, write: false, globalName: 're2', plugins: [browserUnicode] };
   const script = (await build({ entryPoints: [ENTRY], ...options })).outputFiles![0]!.text;
   const computed = [...script.matchAll(/(\w{1,40}): \(\) => new UnicodeRangeTable\(rangesOf/g)].map(([, name]) => name);
-  expect(computed).toEqual(expect.arrayContaining(['L', 'Nd', 'Latin', 'Han']));
+  expect(computed).toEqual(expect.arrayContaining(['L', 'Nd', 'Latin', 'Greek']));
   const patterns = computed.flatMap((name) => [`\\p{${name}}`, `(?i)\\P{${name}}`]);
   const { page } = await visit('about:blank');
   const inBrowser = await page.evaluate(`${script}
