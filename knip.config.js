@@ -24,6 +24,7 @@ export default ({ production }) => ({
     'test/faults/pairs/{sensitivity,isolate}.ts',
     'test/faults/simulation/{hooks,player,observed,isolate-state,lifecycle/index,lifecycle/isolate-cache}.ts',
     'test/generator/derive.ts',
+    'test/generator/gateway-api.ts',
     'test/node/conformance.ts',
     'test/runner/vitest-reporter.ts',
     'test/unit/apiserver/values/{numbers,text}.ts',

@@ -24,8 +24,8 @@ function isServers(object: KubeObject): boolean {
   const { kind, metadata } = object;
   const entries = (metadata.managedFields ?? []).filter(({ subresource }) => subresource !== 'status');
   if (kind === 'Event' || (kind === 'Node' && isSimulated(object))) return true;
-  if (entries.length === 0 && kind === 'CustomResourceDefinition') return GATEWAY_DEFINITIONS.includes(metadata.name!);
-  if (entries.length === 0) return kind === 'ServiceAccount' && metadata.name === 'default';
+  const isInstalled = kind === 'CustomResourceDefinition' && GATEWAY_DEFINITIONS.includes(metadata.name!);
+  if (entries.length === 0) return isInstalled || (kind === 'ServiceAccount' && metadata.name === 'default');
   return entries.every(({ manager }) => BUILT_IN_MANAGERS.has(manager));
 }
 

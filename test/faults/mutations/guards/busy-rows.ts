@@ -91,8 +91,8 @@ export const guards: Guard[] = [
   {
     guard: 'a rollback that would keep events for good is reported',
     file: 'src/management/rollback/releases.ts',
-    find: ', noEvents]',
-    replace: ']',
+    find: ', noEvents,',
+    replace: ',',
     test: 'test/unit/management/rollback.guards.test.ts > each release names what it cannot read or does not honor',
   },
   {

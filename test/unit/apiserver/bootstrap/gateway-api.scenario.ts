@@ -124,7 +124,7 @@ describe('with control loops', () => {
   test('a deleted CRD stays away until the next start, and the cluster comes to rest', async () => {
     const cluster = await Cluster.make();
     await cluster.restart(ON);
-    await cluster.api.delete(ROUTES);
+    await cluster.api.delete(ROUTES, {});
     await cluster.idle(60_000);
     expect(await cluster.names(CRDS)).toHaveLength(3);
     await cluster.restart();
