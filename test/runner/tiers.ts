@@ -18,6 +18,7 @@ import {
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
 import { certificates } from '../upstream/certificates/suite.ts';
+import { gatewayConformance } from '../upstream/gateway/suite.ts';
 import { integrationSuites } from '../upstream/integration/suites.ts';
 import { permissionsFull, permissionsShort } from '../upstream/permissions/suites.ts';
 import {
@@ -441,6 +442,7 @@ export function fullTier(): Groups {
         dialing(upstreamSuite('kubectl', 'all')),
         ...forEachRelease([dialing(upstreamSuite('e2e')), dialing(upstreamSuite('e2e-builtin'))]),
         dialing(upstreamSuite('e2e-beyond')),
+        gatewayConformance,
       ]),
     ),
     integration: withTimeout(150, integrationSuites()),
