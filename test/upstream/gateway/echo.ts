@@ -11,6 +11,8 @@ interface Identity {
   pod: string;
 }
 
+const capitalized = (name: string): string => name.replace(/(?<=^|-)[a-z]/g, (letter) => letter.toUpperCase());
+
 function millisecondsOf(duration: string): number {
   const [, amount, unit] = /^(\d+)(ms|s)$/.exec(duration) ?? [];
   if (amount === undefined) throw new Error(`The delay ${duration} is not in whole seconds or milliseconds.`);
@@ -21,9 +23,10 @@ async function respond(identity: Identity, request: IncomingMessage, response: S
   const { url: path = '', method, httpVersion, headersDistinct } = request.resume();
   const delay = new URL(path, 'http://pod').searchParams.get('delay');
   if (delay !== null) await sleep(millisecondsOf(delay));
-  // Go's server keeps Host apart from the other headers.
-  const { host: [host] = [], ...headers } = headersDistinct;
-  for (const pair of (headers['x-echo-set-header'] ?? []).flatMap((list) => list.split(','))) {
+  // Go's server capitalizes the names, and keeps Host apart.
+  const entries = Object.entries(headersDistinct).map(([name, values]) => [capitalized(name), values] as const);
+  const { Host: [host] = [], ...headers } = Object.fromEntries(entries);
+  for (const pair of (headers['X-Echo-Set-Header'] ?? []).flatMap((list) => list.split(','))) {
     const [name, ...value] = pair.trim().split(':');
     if (name) response.setHeader(name, [response.getHeader(name) ?? [], value.join(':')].flat().join(','));
   }
