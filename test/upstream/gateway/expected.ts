@@ -48,7 +48,25 @@ const CORE = [
 ];
 
 /** The tests of the extended features that the class advertises. */
-const EXTENDED: string[] = [];
+const EXTENDED = [
+  'GatewayOptionalAddressValue',
+  'HTTPRoute303Redirect',
+  'HTTPRoute307Redirect',
+  'HTTPRoute308Redirect',
+  'HTTPRouteBackendProtocolWebSocket',
+  'HTTPRouteBackendRequestHeaderModifier',
+  'HTTPRouteCORS',
+  'HTTPRouteInvalidParentRefNotMatchingListenerPort',
+  'HTTPRouteMethodMatching',
+  'HTTPRouteNamedRule',
+  'HTTPRouteQueryParamMatching',
+  'HTTPRouteRedirectPath',
+  'HTTPRouteRequestHeaderModifierBackendWeights',
+  'HTTPRouteResponseHeaderModifier',
+  'HTTPRouteRewritePath',
+  'HTTPRouteTimeoutBackendRequest',
+  'HTTPRouteTimeoutRequest',
+];
 
 /** The checks of conformance_test.go itself. */
 const OWN = ['EachFeatureIsTested', 'OnlyCoreTestsAreLeftOut'];
