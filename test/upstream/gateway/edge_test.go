@@ -34,9 +34,9 @@ func (e edge) CaptureRoundTrip(request roundtripper.Request) (*roundtripper.Capt
 	if err != nil {
 		return nil, nil, err
 	}
-	// The test believes that it reached this name without TLS.
-	if to := response.RedirectRequest; to != nil && to.Scheme == "https" && to.Host == request.URL.Hostname() && to.Port == "" {
-		to.Scheme, to.Port = request.URL.Scheme, request.URL.Port()
+	// A redirect keeps the request's scheme, which the test believes to be http.
+	if to := response.RedirectRequest; to != nil && to.Scheme == "https" && to.Port == "" {
+		to.Scheme = request.URL.Scheme
 	}
 	return received, response, nil
 }
