@@ -19,7 +19,27 @@ import {
 const [MAX_ADDRESSES, MAX_PARENTS, MAX_MESSAGE_LENGTH] = [16, 32, 8_192];
 
 /** Those whose tests in upstream's suite pass, in the order that the API asks for. */
-const FEATURES = ['Gateway', 'HTTPRoute', 'ReferenceGrant'];
+const FEATURES = [
+  'Gateway',
+  'GatewayAddressEmpty',
+  'HTTPRoute',
+  'HTTPRoute303RedirectStatusCode',
+  'HTTPRoute307RedirectStatusCode',
+  'HTTPRoute308RedirectStatusCode',
+  'HTTPRouteBackendProtocolWebSocket',
+  'HTTPRouteBackendRequestHeaderModification',
+  'HTTPRouteBackendTimeout',
+  'HTTPRouteCORS',
+  'HTTPRouteDestinationPortMatching',
+  'HTTPRouteMethodMatching',
+  'HTTPRouteNamedRouteRule',
+  'HTTPRoutePathRedirect',
+  'HTTPRoutePathRewrite',
+  'HTTPRouteQueryParamMatching',
+  'HTTPRouteRequestTimeout',
+  'HTTPRouteResponseHeaderModification',
+  'ReferenceGrant',
+];
 
 /** The specification's reasons for `ResolvedRefs`, where ours are more exact. */
 const NOT_FOUND = ['ServiceNotFound', 'PortNotFound', 'InvalidName', 'InvalidPort'];
