@@ -93,11 +93,14 @@ test('a clone has the objects of its source, and rolls workloads out if asked to
   const dialog = await choose(page, 'base', 'Clone');
   await dialog.getByLabel('Name').fill('copy');
   await dialog.getByLabel('simulated nodes').check();
-  expect(await commandOf(dialog)).toBe('gunwale cluster create copy --from base --simulated-nodes 3');
+  await dialog.getByLabel('CRDs for HTTPRoutes').check();
+  expect(await commandOf(dialog)).toBe('gunwale cluster create copy --from base --simulated-nodes 3 --gateway-api');
   await button(dialog, 'Clone').click();
   await link(page, 'Nodes').click();
   await expect.poll(() => row(page, 'Ready').count()).toBe(3);
-  expect(await server.client('copy', (await server.issue('copy')).token).text('GET', MAPS)).toContain('kept');
+  const client = server.client('copy', (await server.issue('copy')).token);
+  expect(await client.text('GET', MAPS)).toContain('kept');
+  expect(await client.text('GET', '/apis/gateway.networking.k8s.io/v1')).toContain('httproutes');
 });
 
 test('the version is upgraded after a check, and a rollback names what prevents it', async () => {

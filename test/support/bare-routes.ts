@@ -1,35 +1,35 @@
 /** The Gateway API's CRDs without their schemas, which install quickly, and objects for them. */
 import type { JsonObject } from '../../src/machinery/api/object.ts';
-import { GATEWAY_GROUP } from '../../src/machinery/meta/gateway.ts';
+import { GATEWAY_GROUP, GATEWAY_RESOURCES } from '../../src/machinery/meta/gateway.ts';
 
 export const CRDS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+const KINDS = ['GatewayClass', 'Gateway', 'HTTPRoute', 'ReferenceGrant'];
+const ANY = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
 
-const definition = (kind: string, plural: string, scope = 'Namespaced'): JsonObject => ({
+/** A CRD that validates nothing and has no defaults. */
+export const looseDefinition = (
+  group: string,
+  kind: string,
+  plural: string,
+  schema: JsonObject = ANY,
+  scope = 'Namespaced',
+) => ({
   apiVersion: 'apiextensions.k8s.io/v1',
   kind: 'CustomResourceDefinition',
-  metadata: { name: `${plural}.${GATEWAY_GROUP}`, annotations: { 'api-approved.kubernetes.io': 'unapproved, a test' } },
+  metadata: { name: `${plural}.${group}`, annotations: { 'api-approved.kubernetes.io': 'unapproved, a test' } },
   spec: {
-    group: GATEWAY_GROUP,
+    group,
     scope,
     names: { kind, plural },
     versions: [
-      {
-        name: 'v1',
-        served: true,
-        storage: true,
-        subresources: { status: {} },
-        schema: { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } },
-      },
+      { name: 'v1', served: true, storage: true, subresources: { status: {} }, schema: { openAPIV3Schema: schema } },
     ],
   },
 });
 
-export const BARE_DEFINITIONS: JsonObject[] = [
-  definition('GatewayClass', 'gatewayclasses', 'Cluster'),
-  definition('Gateway', 'gateways'),
-  definition('ReferenceGrant', 'referencegrants'),
-  definition('HTTPRoute', 'httproutes'),
-];
+export const BARE_DEFINITIONS: JsonObject[] = GATEWAY_RESOURCES.map((plural, i) =>
+  looseDefinition(GATEWAY_GROUP, KINDS[i]!, plural, ANY, i === 0 ? 'Cluster' : 'Namespaced'),
+);
 
 /** The arguments of a creation: the collection's path, and the object. */
 export const gatewayObject = (

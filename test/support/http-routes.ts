@@ -1,45 +1,15 @@
 /** HTTPRoutes and Gateways for a {@link MemoryEdge}. */
 import { gatewayDefinitions } from '../../src/apiserver/bootstrap/gateway-definitions.ts';
 import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
-import {
-  GATEWAY_GROUP,
-  GATEWAY_RESOURCES,
-  ROUTE_REPORT_PATH,
-  type RouteEntry,
-} from '../../src/machinery/meta/gateway.ts';
+import { GATEWAY_GROUP, ROUTE_REPORT_PATH, type RouteEntry } from '../../src/machinery/meta/gateway.ts';
 import { INGRESS_LINKS_PATH, LINK_PARAMETER } from '../../src/machinery/meta/ingress.ts';
+import { BARE_DEFINITIONS, CRDS } from './bare-routes.ts';
 import { MemoryEdge } from './memory-edge.ts';
 
-export const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
-const KINDS = ['GatewayClass', 'Gateway', 'HTTPRoute', 'ReferenceGrant'];
-const ANY = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
+export { CRDS as DEFINITIONS, looseDefinition } from './bare-routes.ts';
 
 export const gatewayPath = (resource: string, namespace = 'default'): string =>
   `/apis/${GATEWAY_GROUP}/v1/namespaces/${namespace}/${resource}`;
-
-/** A CRD that validates nothing and has no defaults. */
-export const looseDefinition = (
-  group: string,
-  kind: string,
-  plural: string,
-  schema: JsonObject = ANY,
-  scope = 'Namespaced',
-) => ({
-  metadata: { name: `${plural}.${group}`, annotations: { 'api-approved.kubernetes.io': 'unapproved, for tests' } },
-  spec: {
-    group,
-    scope,
-    names: { kind, plural },
-    versions: [
-      { name: 'v1', served: true, storage: true, subresources: { status: {} }, schema: { openAPIV3Schema: schema } },
-    ],
-  },
-});
-
-const looseDefinitions = () =>
-  GATEWAY_RESOURCES.map((plural, i) =>
-    looseDefinition(GATEWAY_GROUP, KINDS[i]!, plural, ANY, i === 0 ? 'Cluster' : 'Namespaced'),
-  );
 
 export const to = (name: string, more: JsonObject = {}) => ({ name, port: 80, ...more });
 
@@ -87,16 +57,16 @@ export class RouteEdge {
   /** `isStandard`: with upstream's CRDs, which take longer to install. */
   static async start(mode: 'public' | 'private' = 'public', isStandard = false): Promise<RouteEdge> {
     const routes = new RouteEdge(await MemoryEdge.start(mode));
-    for (const one of isStandard ? await gatewayDefinitions() : looseDefinitions()) await routes.define(one);
+    for (const one of isStandard ? await gatewayDefinitions() : BARE_DEFINITIONS) await routes.define(one);
     return routes;
   }
 
   /** No controller runs, so this also establishes it. */
   async define(definition: object): Promise<void> {
-    const { body } = await this.edge.call('POST', DEFINITIONS, definition);
+    const { body } = await this.edge.call('POST', CRDS, definition);
     const conditions = ['NamesAccepted', 'Established'].map((type) => ({ type, status: 'True' }));
     const status = { acceptedNames: body.spec.names, conditions };
-    await this.edge.call('PATCH', `${DEFINITIONS}/${body.metadata.name}/status`, { status });
+    await this.edge.call('PATCH', `${CRDS}/${body.metadata.name}/status`, { status });
   }
 
   /** Each gets a pod with an address of its own. A name is `NAME` or `NAMESPACE/NAME`. */

@@ -1,12 +1,7 @@
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
+import { GATEWAY_GROUP, GATEWAY_RESOURCES } from '../../machinery/meta/gateway.ts';
 
-export const GATEWAY_DEFINITIONS: readonly string[] = [
-  'gatewayclasses',
-  'gateways',
-  'httproutes',
-  'referencegrants',
-].map((resource) => `${resource}.${GATEWAY_GROUP}`);
+export const GATEWAY_DEFINITIONS: readonly string[] = GATEWAY_RESOURCES.map((one) => `${one}.${GATEWAY_GROUP}`);
 
 /** The CRDs that `gatewayApi` installs, as a client would send them. The table is parsed at the first call. */
 export async function gatewayDefinitions(): Promise<KubeObject[]> {

@@ -43,17 +43,22 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
   const [locations, setLocations] = useState<Location[]>([]);
   const [simulated, setSimulated] = useState(false);
   const [ingress, setIngress] = useState('');
+  const [gatewayApi, setGatewayApi] = useState(false);
   const [name, ttl] = [nameText.trim(), ttlText.trim()];
   const submit = async (): Promise<void> => {
     if (!CLUSTER_NAME.test(name)) throw new Error(NAME_RULE);
+    const settings = {
+      simulatedNodes: simulated ? 3 : undefined,
+      ingress: ingress || undefined,
+      gatewayApi: gatewayApi || undefined,
+    };
     const spec = {
       from,
       version,
       ttl: daysAsHours(ttl) || undefined,
       replicas: Number(replicas) || undefined,
       locations: locations.length > 0 ? locations : undefined,
-      settings:
-        simulated || ingress ? { simulatedNodes: simulated ? 3 : undefined, ingress: ingress || undefined } : undefined,
+      settings: simulated || ingress || gatewayApi ? settings : undefined,
     };
     const body = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec };
     await access.own.json(CLUSTERS_PATH, { method: 'POST', query: { fieldValidation: 'Strict' }, body });
@@ -69,6 +74,7 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
     ...flag('--locations', locations.join()),
     ...flag('--simulated-nodes', simulated ? '3' : ''),
     ...flag('--ingress', ingress),
+    ...(gatewayApi ? ['--gateway-api'] : []),
   );
   const toggle = (region: Location, chosen: boolean): void =>
     setLocations(chosen ? [...locations, region] : locations.filter((other) => other !== region));
@@ -125,6 +131,7 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
         onChange={setIngress}
         options={[['', from ? `As in ${from}` : 'Not served'], ...INGRESS]}
       />
+      <Check label="Create the CRDs for HTTPRoutes" checked={gatewayApi} onChange={setGatewayApi} />
       <Check label="Roll workloads out on three simulated nodes" checked={simulated} onChange={setSimulated} />
     </Dialog>
   );

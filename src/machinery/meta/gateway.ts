@@ -32,7 +32,7 @@ export interface RouteEntry {
   names: { host: string; url: string }[];
   /** All that is not honored. */
   problems: RouteProblem[];
-  /** Those of the problems for which visitors get 500, except for a missing Service or port. */
+  /** Why a backend that gets requests is invalid, or why no rule works. A missing Service or port is not among them. */
   failures: RouteProblem[];
   /** The Services that can get its requests. They may be missing. */
   backends: { namespace: string; name: string; port: number }[];

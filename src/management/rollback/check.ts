@@ -1,11 +1,13 @@
 /** Reads what a deployment stores, and applies the table of `releases.ts`. It changes nothing. */
 
+import { EXPOSED } from '../../apiserver/resources/workload-triggers/health.ts';
 import { CLUSTERS_PREFIX, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../apiserver/tenants/owner-quota.ts';
 import type { RollbackIssue, RollbackPage } from '../../apiserver/tenants/rollback.ts';
 import { ifAbsent, storedFormat } from '../../apiserver/tenants/settings.ts';
 import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
+import { GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
 import { badRequest } from '../../machinery/status/status.ts';
 import { folderShards } from '../../protocol/groups/folder-shards.ts';
 import { EVENTS_PREFIX, type Keyspace, SETTINGS_KEY } from '../../protocol/storage/keyspace.ts';
@@ -107,7 +109,10 @@ async function readStored(
   return {
     settings,
     refusedIngresses: isPublic ? await refusedIngresses(tenant.keyspace()) : [],
-    hasEvents: isStored && (await hasEvents(tenant.keyspace())),
+    hasEvents: isStored && (await hasAny(tenant.keyspace(), { prefix: EVENTS_PREFIX })),
+    hasRoutes:
+      isStored &&
+      (await hasAny(tenant.keyspace(), { prefix: `/registry/${GATEWAY_GROUP}/httproutes/`, term: EXPOSED })),
     format: record ? storedFormat(record.value) : 0,
     configured: inFolder
       ? { place: 'cluster.json', shards: inFolder }
@@ -115,7 +120,7 @@ async function readStored(
   };
 }
 
-async function hasEvents(keyspace: Keyspace): Promise<boolean> {
-  const { records } = await keyspace.list({ prefix: EVENTS_PREFIX, limit: 1, consistency: { type: 'linearizable' } });
+async function hasAny(keyspace: Keyspace, query: { prefix: string; term?: string }): Promise<boolean> {
+  const { records } = await keyspace.list({ ...query, limit: 1, consistency: { type: 'linearizable' } });
   return records.length > 0;
 }

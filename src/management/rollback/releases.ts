@@ -26,6 +26,8 @@ export interface StoredCluster {
   /** The public Ingresses that are not served, because they ask for a protection. */
   refusedIngresses: readonly string[];
   hasEvents: boolean;
+  /** The edge has written the status of an HTTPRoute. */
+  hasRoutes: boolean;
 }
 
 export interface StoredDeployment {
@@ -128,6 +130,15 @@ const noEvents: Check<StoredCluster> = ({ hasEvents }) => {
     'UnexpiringEvents',
     'The release may never expire the events that are stored now. Later events expire as usual.',
     'After the rollback, run "kubectl delete events --all --all-namespaces" in this cluster. An upgrade also expires them.',
+  );
+};
+
+const noRoutes: Check<StoredCluster> = ({ hasRoutes }) => {
+  if (!hasRoutes) return undefined;
+  return warning(
+    'HTTPRoutes',
+    'The release serves no HTTPRoutes, so their URLs would stop working, although their status says otherwise.',
+    'Give those applications Ingresses, with the same protections.',
   );
 };
 
@@ -236,7 +247,7 @@ export const EARLIER_RELEASES: readonly EarlierRelease[] = [
   {
     version: '0.4.0',
     deployment: [],
-    cluster: [noUnapprovedNodes, noHostedNodes, noEvents, withoutSettings(['gatewayApi'])],
+    cluster: [noUnapprovedNodes, noHostedNodes, noEvents, noRoutes, withoutSettings(['gatewayApi'])],
     quota: [],
   },
   {

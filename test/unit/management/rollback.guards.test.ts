@@ -30,6 +30,7 @@ it('each release names what it cannot read or does not honor', () => {
     ['0.4.0', 'UnapprovedNodes', { metadata: { annotations: { 'tenancy.gunwale.dev/nodes-asked-by': 'ann' } } }],
     ['0.4.0', 'HostedNodes', { object: { metadata: {}, status: { nodeHost: { name: 'build-1' } } } }],
     ['0.4.0', 'UnexpiringEvents', { hasEvents: true }],
+    ['0.4.0', 'HTTPRoutes', { hasRoutes: true }],
     ['0.4.0', 'UnknownSettings', { settings: { settings: { gatewayApi: false } } }],
     ['0.3.0', 'OperationInProgress', { metadata: { deletionTimestamp: 'now' } }],
     ['0.3.0', 'OperationInProgress', { metadata: { generation: 2 } }],

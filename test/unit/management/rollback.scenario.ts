@@ -5,6 +5,7 @@ import { generateSettings } from '../../../src/apiserver/tenants/settings.ts';
 import { EARLIER_RELEASES } from '../../../src/management/rollback/releases.ts';
 import { callTenant } from '../../../src/management/tenant-api.ts';
 import { UnavailableError } from '../../../src/protocol/storage/keyspace.ts';
+import { httpRoute } from '../../support/bare-routes.ts';
 import { MemoryDeployment } from '../../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from './lifecycle/support.ts';
 
@@ -88,6 +89,20 @@ it('a public Ingress that asks for a protection prevents a rollback', async () =
   expect(await issuesFor('0.3.0')).toEqual([]);
 });
 
+it('an HTTPRoute that the edge has accepted gives a warning', async () => {
+  await management.create('a', { settings: { gatewayApi: true } });
+  const tenant = (await management.deployment.find('a'))!;
+  await management.update('a', { settings: { gatewayApi: null } });
+  const [path, route] = httpRoute('web', {});
+  const created = (await callTenant(tenant, 'POST', path, route)) as object;
+  expect(await issuesFor('0.4.0')).toEqual([]);
+  const [controllerName, lastTransitionTime] = ['gunwale.dev/gateway', '2026-01-01T00:00:00Z'];
+  const conditions = [{ type: 'Accepted', status: 'True', reason: 'Accepted', message: '', lastTransitionTime }];
+  const status = { parents: [{ controllerName, parentRef: { name: 'gunwale' }, conditions }] };
+  await callTenant(tenant, 'PUT', `${path}/web/status`, { ...created, status });
+  expect(await issuesFor('0.4.0')).toEqual(['warning cluster/a HTTPRoutes']);
+});
+
 it('finds a restore that only the settings show', async () => {
   await management.create('a');
   await (await management.deployment.find('a'))!.updateSettings((stored) => ({ ...stored, state: 'restoring' }));
@@ -140,7 +155,7 @@ it('an ingress domain prevents a rollback to 0.2.0', async () => {
 it('a removed shard that the configuration still names prevents a rollback to 0.2.0', async () => {
   const settings = { ...(await generateSettings(management.deployment.placement)), shards: [] };
   const configured = { place: 'GUNWALE_CONFIG', shards: [{ name: 'volatile' }] };
-  const found = { refusedIngresses: [], hasEvents: false };
+  const found = { refusedIngresses: [], hasEvents: false, hasRoutes: false };
   const cluster = { name: 'default', object: undefined, settings, ...found, format: 1, configured };
   expect(EARLIER_RELEASES.flatMap((row) => row.cluster).flatMap((check) => check(cluster) ?? [])).toMatchObject([
     { reason: 'RemovedShard', remedy: expect.stringContaining('GUNWALE_CONFIG') },
