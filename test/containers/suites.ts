@@ -64,6 +64,13 @@ export const containersFull = (): Suite[] => [
     'A chart on container nodes works in a browser through a private link',
     'ingress.slow.ts',
   ),
+  {
+    ...base,
+    name: 'containers-routes',
+    description: 'Three public charts serve requests through their HTTPRoutes, and Flagger releases a canary',
+    command: vitest('containers', 'test/containers/routes.slow.ts', 'test/containers/canary.slow.ts'),
+    prepare: [node('test/containers/prepare.ts', 'charts'), node('test/edge/acceptance/install-helm.ts')],
+  },
   oneFile(
     'containers-report',
     "The report and the Cluster's condition request URLs and webhooks, and follow a real kubelet",

@@ -30,7 +30,7 @@ interface Build {
   env?: NodeJS.ProcessEnv;
 }
 
-async function build(folder: string, { module, version, packages, tags = '', ldflags = '', env }: Build) {
+export async function build(folder: string, { module, version, packages, tags = '', ldflags = '', env }: Build) {
   const cwd = join(folder, 'module');
   mkdirSync(cwd);
   // Without a go line, Go reads the go.mod of every version that any dependency has ever named.
