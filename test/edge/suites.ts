@@ -23,6 +23,7 @@ const FEATURES = `.feature${SUFFIX.full}`;
 const REPEATED_IN_ISOLATES = [
   AGENT,
   '/credentials.',
+  '/http-routes.',
   '/ingress.',
   '/ingress-routes.',
   '/quiet-streams.',
