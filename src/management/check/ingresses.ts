@@ -119,11 +119,11 @@ async function problemsOf(context: Context, ingress: KubeObject, isListed: boole
   return isContent ? [] : [otherClassProblem(ingress)];
 }
 
-async function readContext(get: Get, listed?: Promise<KubeObject[] | undefined>): Promise<Context> {
+async function readContext(get: Get, listed?: () => Promise<KubeObject[] | undefined>): Promise<Context> {
   const [state, classes, all] = await Promise.all([
     get(INGRESS_STATE_PATH) as Promise<Context['state']>,
     Array.fromAsync(listAll(get, '/apis/networking.k8s.io/v1/ingressclasses')),
-    listed,
+    listed?.(),
   ]);
   const services = all && Map.groupBy(all, (one) => namedOf(one).namespace);
   return { get, state, services, classes: new Map(classes.map((one) => [nameOf(one), one])) };
@@ -133,7 +133,7 @@ async function readContext(get: Get, listed?: Promise<KubeObject[] | undefined>)
 export async function readIngresses(
   get: Get,
   visit?: (ingress: KubeObject) => void,
-  services?: Promise<KubeObject[] | undefined>,
+  services?: () => Promise<KubeObject[] | undefined>,
 ): Promise<IngressReport> {
   const { ingresses, warnings }: IngressReport = { ingresses: [], warnings: [] };
   let context: Context | undefined;

@@ -11,7 +11,7 @@ export const optionally =
   (path) =>
     get(path, true);
 
-const PAGE_OBJECTS = 250;
+export const PAGE_OBJECTS = 250;
 const CLUSTER_WIDE = ['nodes', 'ingressclasses', 'apiservices', 'resourceslices'];
 const COLLECTION = /^(\/api\/v1|\/apis\/[^/]+\/[^/]+)\/([a-z]+)(\?.*)$/;
 

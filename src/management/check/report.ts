@@ -20,9 +20,16 @@ import {
 import { readEvents } from './events.ts';
 import { Clock, type Finding, labelOf, type Subject, subjectOf } from './findings.ts';
 import { type IngressReport, readIngresses } from './ingresses.ts';
-import { balancerWarnings, type Nodes, policyWarnings, serviceWarnings, unaddressed } from './network-warnings.ts';
+import {
+  balancerWarnings,
+  type Nodes,
+  policyWarnings,
+  serviceWarnings,
+  type Unaddressed,
+  unaddressed,
+} from './network-warnings.ts';
 import { unhandledOnDemand } from './operators.ts';
-import { type Get, listAll, optionally, pathInNamespace, readFirst, summarizeAll } from './read.ts';
+import { type Get, listAll, optionally, PAGE_OBJECTS, pathInNamespace, readFirst, summarizeAll } from './read.ts';
 import { type Routes, readRoutes } from './routes.ts';
 import { Candidates, candidatesOnDemand } from './selectors.ts';
 import { type Service, Services, type Slice, summarizeService, summarizeSlice } from './services.ts';
@@ -148,6 +155,23 @@ const narrowed =
   (path, isOptional) =>
     get(pathInNamespace(path, namespace), isOptional);
 
+interface ListedServices {
+  services: Service[] | undefined;
+  balancers: Unaddressed[];
+  /** Undefined if they are too many to keep. */
+  whole: KubeObject[] | undefined;
+}
+
+async function readServices(get: Get): Promise<ListedServices> {
+  const [balancers, whole] = [[] as Unaddressed[], [] as KubeObject[]];
+  const services = await summarizeAll(get, SERVICES, (service) => {
+    balancers.push(...[unaddressed(service) ?? []].flat());
+    if (whole.length < PAGE_OBJECTS) whole.push(service);
+    return summarizeService(service);
+  });
+  return { services, balancers, whole: whole.length === services?.length ? whole : undefined };
+}
+
 interface Beyond extends Pick<Routes, 'entries' | 'warnings'> {
   services: Service[];
   slices: Slice[];
@@ -180,20 +204,24 @@ export async function readReport(everywhere: Get, options: ReportOptions = {}): 
   const { namespace = '', clock = new Clock(Date.now()), passed, onlyWorkloads } = options;
   const [get, optional] = [narrowed(everywhere, namespace), optionally(narrowed(everywhere, namespace))];
   const [candidates, entries] = [new Candidates(), [] as EntryPoint[]];
-  const listing = summarizeAll(optional, SERVICES, (service) => service);
+  const listing = readServices(optional);
   const [pods, workloads, events, nodes, edge, routes, ofServer, listed, slices, ofAutoscalers] = await Promise.all([
     readPods(get, candidates),
     readWorkloads(get, candidates),
     readEvents(get),
     readNodes(get),
-    readIngresses(optional, (ingress) => entries.push(...[entryOfIngress(ingress) ?? []].flat()), listing),
+    readIngresses(
+      optional,
+      (ingress) => entries.push(...[entryOfIngress(ingress) ?? []].flat()),
+      async () => (await listing).whole,
+    ),
     readRoutes(get),
     readServerEntries(get, namespace),
     listing,
     summarizeAll(optional, SLICES, summarizeSlice),
     autoscalerWarnings(optional),
   ]);
-  const [services, balancers] = [listed?.map(summarizeService), listed?.flatMap((one) => unaddressed(one) ?? []) ?? []];
+  const { services, balancers } = listed;
   const follows = services && slices && !onlyWorkloads;
   const isProven = (workload: string, revision: string): boolean => pods.proven.has(`${workload} ${revision}`);
   const released = (): Promise<Set<string>> => readReleased(everywhere, namespace);

@@ -129,12 +129,16 @@ test('routes cost one call without their CRDs, three without objects, and then o
   expect(calls.filter((path) => path.startsWith(ROUTE_REPORT_PATH))).toHaveLength(2);
 });
 
-test('Services are listed once, however many namespaces have Ingresses', async () => {
+test.each([
+  [250, [SERVICES]],
+  [251, [SERVICES, '/api/v1/namespaces/a/services', '/api/v1/namespaces/b/services']],
+])('whole Services are kept for the Ingresses only if they fill one page: %i', async (length, lists) => {
+  const services = Array.from({ length }, (_, i) => ({ metadata: { namespace: 'c', name: `s${i}` } }));
   const spec = { ingressClassName: 'gunwale', defaultBackend: { service: { name: 'web', port: { number: 80 } } } };
   const items = ['a', 'b'].map((namespace) => ({ metadata: { namespace, name: 'web' }, spec }));
-  const { get, calls } = server({ [INGRESSES_PATH]: { items }, [SERVICES]: { items: [] } });
+  const { get, calls } = server({ [INGRESSES_PATH]: { items }, [SERVICES]: { items: services } });
   await readReport(get);
-  expect(calls.filter((path) => path.endsWith('/services'))).toEqual([SERVICES]);
+  expect(calls.filter((path) => path.endsWith('/services'))).toEqual(lists);
 });
 
 test('the report of one namespace follows a route into another, or says that it cannot', async () => {
