@@ -1,7 +1,4 @@
 /** Keeps the report of `gunwale cluster check` current. */
-import { at, objects, text } from '../../machinery/api/fields.ts';
-import type { JsonObject } from '../../machinery/api/object.ts';
-import { GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
 import { Forbidden, type Get, namespacedResourceOf } from '../../management/check/read.ts';
 import { type Report, readIngressReport, readReport, readRouteReport } from '../../management/check/report.ts';
 import { type Api, hasStatus } from './client.ts';
@@ -20,24 +17,7 @@ export interface LiveReport extends Report {
   unchecked: string | undefined;
 }
 
-/** A browser logs each 404 as an error, so the Gateway API is asked only once `/apis` has listed it. */
-function withoutMissingVersions(get: Get, served: Set<string>): Get {
-  return async (path, isOptional) => {
-    const isVersion = path.startsWith(`/apis/${GATEWAY_GROUP}/`) && !path.includes('?');
-    if (isVersion && !served.has(path))
-      for (const { versions } of objects(at((await get('/apis', true)) as JsonObject | undefined, 'groups')))
-        for (const { groupVersion } of objects(versions)) served.add(`/apis/${text(groupVersion)}`);
-    return isVersion && !served.has(path) ? undefined : get(path, isOptional);
-  };
-}
-
-async function read(
-  api: Api,
-  namespace: string,
-  scope: Scope,
-  served: Set<string>,
-  signal: AbortSignal,
-): Promise<LiveReport> {
+async function read(api: Api, namespace: string, scope: Scope, signal: AbortSignal): Promise<LiveReport> {
   const forbidden = new Forbidden(namespace);
   const get: Get = (path, isOptional) =>
     api.json(path, { signal }).catch((error: unknown) => {
@@ -46,7 +26,7 @@ async function read(
       if (hasStatus(error, 403)) forbidden.add(path);
     });
   const options = { namespace, onlyWorkloads: scope === 'workloads' };
-  const report = await READERS[scope](withoutMissingVersions(get, served), options);
+  const report = await READERS[scope](get, options);
   return { ...report, unchecked: forbidden.note };
 }
 
@@ -56,10 +36,9 @@ export const failedIn = (report: Report | undefined): Report['notReady'] =>
 
 export function liveReport(api: Api, namespace: string, scope: Scope = 'all'): Source<LiveReport> {
   return async (emit, signal) => {
-    const served = new Set<string>();
     for (let [last, interval] = ['', 0]; ; ) {
       const startedAt = performance.now();
-      const report = await read(api, namespace, scope, served, signal);
+      const report = await read(api, namespace, scope, signal);
       const json = JSON.stringify(report);
       emit(report);
       interval = json === last ? Math.min(interval * 1.5, INTERVAL_MS.max) : INTERVAL_MS.min;

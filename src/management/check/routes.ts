@@ -54,11 +54,13 @@ async function listVersion(get: Get, version: string, known: Set<string>): Promi
   return (await Promise.all(lists)).flatMap((list) => list ?? []);
 }
 
+/** In every served version: CRDs from before v1.0 have no `v1`, and later ones have some kinds only in an alpha. */
 async function listGatewayApi(get: Get): Promise<Listed[]> {
-  const known = new Set<string>();
-  const listed = await listVersion(get, 'v1', known);
-  // Older CRDs have the routes for TCP, UDP and TLS only in this version. They come with a Gateway.
-  return listed.length === 0 ? [] : [...listed, ...(await listVersion(get, 'v1alpha2', known))];
+  const groups = objects(at((await get('/apis')) as JsonObject | undefined, 'groups'));
+  const [known, lists] = [new Set<string>(), [] as Listed[][]];
+  for (const { version } of objects(groups.find(({ name }) => name === GATEWAY_GROUP)?.versions))
+    lists.push(await listVersion(get, text(version), known));
+  return lists.flat();
 }
 
 /** Undefined for a route without a failure that nobody can visit, or that the edge answers by itself. */

@@ -73,6 +73,16 @@ test("a Gateway or a grant alone changes a route's verdict, also in the report o
   ]);
 });
 
+test('the report has the routes of CRDs from before v1.0, which the edge serves too', async () => {
+  const preview = await Preview.start({ ingress: 'private' });
+  const asBeta = <T>(one: T): T =>
+    JSON.parse(JSON.stringify(one).replace(/(?<="name":"|networking\.k8s\.io\/)v1/g, 'v1beta1'));
+  for (const one of BARE_DEFINITIONS) await preview.api.create(CRDS, asBeta(one));
+  await preview.loops.run(10_000);
+  await preview.api.create(...asBeta(httpRoute('web', TO_WEB)));
+  expect(await preview.report()).toMatch(/^Not ready: HTTPRoute default\/web .*\n {2}ServiceNotFound: /);
+});
+
 test('without ingress a route only gets a warning, and it counts while ingress is on', async () => {
   const preview = await started('off');
   await preview.api.create(...httpRoute('web', TO_WEB));

@@ -47,9 +47,13 @@ function installed(version: string, kinds: Record<string, object[]>, scope = '')
 /** Any other path is not found. */
 function server(responses: Record<string, unknown>) {
   const calls: string[] = [];
+  const versions = ['v1', 'v1beta1', 'v1alpha2'].flatMap((version) =>
+    `${API}/${version}` in responses ? [{ version }] : [],
+  );
+  const groups = versions.length > 0 ? [{ name: GATEWAY_GROUP, versions }] : [];
   const get = async (path: string) => {
     calls.push(path.replace(/\?limit.*/, ''));
-    return responses[path.split('?')[0]!];
+    return path === '/apis' ? { groups } : responses[path.split('?')[0]!];
   };
   return { calls, get };
 }
@@ -116,14 +120,14 @@ test('a failure fails a route that has no name, and is not repeated as a warning
   );
 });
 
-test('routes cost one call without their CRDs, three without objects, and then one for each namespace', async () => {
+test('routes cost one call without their CRDs, four without objects, and then one for each namespace', async () => {
   const callsWith = async (responses: Record<string, unknown>) => {
     const { get, calls } = server(responses);
     await readReport(get);
     return calls.filter((path) => path.startsWith(API) || path.startsWith('/gunwale/ingress') || path === '/apis');
   };
   const kinds = { HTTPRoute: [], Gateway: [], GatewayClass: [], ReferenceGrant: [] };
-  expect([await callsWith({}), await callsWith(installed('v1', kinds))].map(({ length }) => length)).toEqual([1, 3]);
+  expect([await callsWith({}), await callsWith(installed('v1', kinds))].map(({ length }) => length)).toEqual([1, 4]);
   const routes = [object('x'), object('y'), object('z', undefined, { namespace: 'b' })];
   const calls = await callsWith(installed('v1', { ...kinds, HTTPRoute: routes }));
   expect(calls.filter((path) => path.startsWith(ROUTE_REPORT_PATH))).toHaveLength(2);
