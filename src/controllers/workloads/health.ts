@@ -6,7 +6,7 @@ import { type WorkloadHealth, workloadHealthOf } from '../../apiserver/resources
 import { countWork, FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { GATEWAY_GROUP } from '../../machinery/meta/gateway.ts';
+import { GATEWAY_GROUP, ownParentsOf } from '../../machinery/meta/gateway.ts';
 import {
   type EntryPoint,
   entryOfApi,
@@ -87,12 +87,14 @@ async function ofWorkloads(cluster: ControllerClient, get: Get, clock: Clock): P
   return judgeWorkloads(get, clock, { pods: unready, workloads, events, released });
 }
 
+/** Each namespace costs a review, so those whose routes are all another controller's are left out. */
 async function routeEntries(cluster: ControllerClient, get: Get): Promise<EntryPoint[]> {
   const { config, customResources } = cluster.connection;
   const rows = config.ingress === 'off' ? [] : await customResources();
   const resource = rows.find(({ group, kind }) => group === GATEWAY_GROUP && kind === 'HTTPRoute');
   if (resource === undefined) return [];
-  const summarize = (route: KubeObject) => summarizeListed(resource.kind, route);
+  const summarize = (route: KubeObject) =>
+    ownParentsOf(route).length > 0 ? summarizeListed(resource.kind, route) : undefined;
   return (await reviewRoutes(get, await readList(cluster, { name: 'health', resource, filter: {}, summarize })))
     .entries;
 }

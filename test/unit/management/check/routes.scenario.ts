@@ -94,8 +94,11 @@ test('without ingress a route only gets a warning, and it counts while ingress i
   expect(await preview.report(60)).toMatch(OFF);
 });
 
-test('the controller asks for no routes while there are none', async () => {
+test('the controller asks for no routes while the edge serves none', async () => {
   const [preview, asked] = [await started(), [] as string[]];
+  await preview.api.create(...gatewayObject('Gateway', 'mesh', { gatewayClassName: 'istio', listeners: [] }));
+  await preview.api.create(...httpRoute('foreign', TO_WEB, 'mesh'));
+  await preview.loops.run(10_000);
   preview.loops.hangsAt = (action) => {
     asked.push(action);
     return false;
