@@ -140,6 +140,7 @@ test('check --urls prints a name that a route and its Gateway share once, and sa
   ];
   const entry = { name: 'web', names: [{ host: '', url: 'https://a/' }], problems: [], failures: [], backends: [] };
   const script = {
+    '/clusters/shop/apis': [{ groups: [{ name: 'gateway.networking.k8s.io', versions: [{ version: 'v1' }] }] }],
     [GATEWAY_API]: [{ resources }],
     [`${GATEWAY_API}/httproutes`]: [{ items: [{ metadata }] }],
     [`/clusters/shop${ROUTE_REPORT_PATH}`]: [{ entries: resources.map(({ kind }) => ({ ...entry, kind })) }],
