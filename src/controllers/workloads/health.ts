@@ -87,14 +87,16 @@ async function ofWorkloads(cluster: ControllerClient, get: Get, clock: Clock): P
   return judgeWorkloads(get, clock, { pods: unready, workloads, events, released });
 }
 
-/** Each namespace costs a review, so those whose routes are all another controller's are left out. */
+/** Each namespace costs a review, so routes that only another controller has accepted are left out. */
 async function routeEntries(cluster: ControllerClient, get: Get): Promise<EntryPoint[]> {
   const { config, customResources } = cluster.connection;
   const rows = config.ingress === 'off' ? [] : await customResources();
   const resource = rows.find(({ group, kind }) => group === GATEWAY_GROUP && kind === 'HTTPRoute');
   if (resource === undefined) return [];
-  const summarize = (route: KubeObject) =>
-    ownParentsOf(route).length > 0 ? summarizeListed(resource.kind, route) : undefined;
+  const summarize = (route: KubeObject) => {
+    const listed = summarizeListed(resource.kind, route);
+    return listed.isAccepted && ownParentsOf(route).length === 0 ? undefined : listed;
+  };
   return (await reviewRoutes(get, await readList(cluster, { name: 'health', resource, filter: {}, summarize })))
     .entries;
 }

@@ -98,6 +98,9 @@ test('the controller asks for no routes while the edge serves none', async () =>
   const [preview, asked] = [await started(), [] as string[]];
   await preview.api.create(...gatewayObject('Gateway', 'mesh', { gatewayClassName: 'istio', listeners: [] }));
   await preview.api.create(...httpRoute('foreign', TO_WEB, 'mesh'));
+  const conditions = [{ type: 'Accepted', status: 'True' }];
+  const parents = [{ parentRef: { name: 'mesh' }, controllerName: 'istio.io/gateway-controller', conditions }];
+  await preview.api.mergePatch(`${ROUTES}/foreign/status`, { status: { parents } });
   await preview.loops.run(10_000);
   preview.loops.hangsAt = (action) => {
     asked.push(action);
