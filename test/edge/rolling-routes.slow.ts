@@ -61,15 +61,16 @@ test('a mixed group keeps serving Ingresses, and its upgraded part serves the ro
   await createIngress(team, 'later', { defaultBackend: backend('web') });
 
   await switchObjects(rig, /./, 'current');
-  // An upgrade wakes no cluster, so the status of all routes comes with the next change.
-  await addRoute('upgraded', CURRENT);
-  await expect.poll(withStatus).toEqual(['before', 'during', 'upgraded']);
+  // The first request in a new isolate finds that the routes have no status.
+  await rig.switchVersion(`worker-${RELEASED}`, 'current');
+  await pageOf(url, RELEASED).toMatch(/^200/);
+  await expect.poll(withStatus).toEqual(['before', 'during']);
   await team.json(`/apis/${GATEWAY_GROUP}/v1/gatewayclasses/gunwale`);
   await pageOf(url, CURRENT).toMatch(/^200.*"pod":"next"/);
   await expectIngress();
 
   await switchObjects(rig, /./, 'released');
-  await rig.switchVersion(`worker-${CURRENT}`, 'released');
+  for (const isolate of [RELEASED, CURRENT]) await rig.switchVersion(`worker-${isolate}`, 'released');
   await addRoute('after', RELEASED);
   await pageOf(url, CURRENT).toMatch(/^404/);
   await expectIngress();

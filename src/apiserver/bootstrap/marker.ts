@@ -26,6 +26,8 @@ export interface Synced {
   workloads?: string;
   /** Absent while `ingress` is off. */
   ingress?: string;
+  /** Present with `ingress`. A release that serves no HTTPRoutes omits it, so the upgrade gives them their status. */
+  routes?: true;
   gatewayApi?: true;
 }
 
@@ -36,12 +38,11 @@ interface Marker {
 }
 
 /**
- * Gated loops and `gatewayApi` are stored beside `synced`. A release that does not know them compares all of `synced`
- * with its own, so two releases would keep rewriting the marker.
+ * Gated loops, `routes` and `gatewayApi` are stored beside `synced`. A release that does not know them compares all of
+ * `synced` with its own, so two releases would keep rewriting the marker.
  */
-interface StoredMarker extends Marker {
+interface StoredMarker extends Marker, Pick<Synced, 'routes' | 'gatewayApi'> {
   gatedLoops?: LoopName[];
-  gatewayApi?: true;
 }
 
 export function syncedFor(config: Config): Synced {
@@ -70,7 +71,7 @@ export function syncedFor(config: Config): Synced {
         WORKLOAD_QUEUES.slice(0, WORKLOAD_QUEUES.indexOf('workload-health')),
       ),
     }),
-    ...(config.ingress !== 'off' && { ingress: digest(servedDomain(config)) }),
+    ...(config.ingress !== 'off' && { ingress: digest(servedDomain(config)), routes: true }),
     ...(config.gatewayApi && { gatewayApi: true }),
   };
 }
@@ -80,17 +81,17 @@ export const isSynced = (synced: Synced | undefined, config: Config): boolean =>
 
 export function parseMarker(record: StoredRecord | undefined): Marker | undefined {
   if (record === undefined) return undefined;
-  const { version, synced, gatedLoops = [], gatewayApi } = parseJsonBytes<StoredMarker>(record.value);
+  const { version, synced, gatedLoops = [], routes, gatewayApi } = parseJsonBytes<StoredMarker>(record.value);
   if (synced === undefined) return { version };
-  return { version, synced: { ...synced, loops: [...synced.loops, ...gatedLoops], ...(gatewayApi && { gatewayApi }) } };
+  return { version, synced: { ...synced, loops: [...synced.loops, ...gatedLoops], routes, gatewayApi } };
 }
 
 export function markerOperation(synced: Synced | undefined): Operation {
   const { loops = [], gatedLoops } = Object.groupBy(synced?.loops ?? [], (loop) =>
     isGatedLoop(loop) ? 'gatedLoops' : 'loops',
   );
-  const known = synced && { ...synced, loops, gatewayApi: undefined };
-  const value = jsonBytes({ version: VERSION, synced: known, gatedLoops, gatewayApi: synced?.gatewayApi });
+  const { routes, gatewayApi, ...known } = synced ?? {};
+  const value = jsonBytes({ version: VERSION, synced: synced && { ...known, loops }, gatedLoops, routes, gatewayApi });
   return { type: 'put', key: MARKER, value, meta: PLAIN_META };
 }
 
