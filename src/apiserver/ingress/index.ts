@@ -34,7 +34,7 @@ import { keepRedirects, type Redirect } from './rewrites.ts';
 import { type Found, type NamespaceRoutes, Routes } from './routes.ts';
 import { senderOf, withBody } from './sender.ts';
 import { answerAnonymously, WORKER_TARGET, workerScript } from './service-worker.ts';
-import { withTimeout } from './timeout.ts';
+import { timedBody, withTimeout } from './timeout.ts';
 
 /** For each WebSocket the agent makes a request of the API, so they get only a part of that limit. */
 const WEBSOCKET_SHARE = 0.1;
@@ -261,7 +261,10 @@ export class IngressProxy {
     const delivering = withTimeout(timeouts?.request, request.signal, isWebSocket(request), deliver);
     const { response, endpoint } = await delivering.finally(releaseHead);
     // A body that is passed on unread stays compressed.
-    const passed = new Response(response.body, response);
+    const passed = new Response(
+      timeouts?.request || timeouts?.backendRequest ? timedBody(response) : response.body,
+      response,
+    );
     dropUnacceptedEncoding(passed.headers, request);
     const cookie = affinity?.cookieFor?.(endpoint);
     if (cookie !== undefined) passed.headers.append('set-cookie', cookie);

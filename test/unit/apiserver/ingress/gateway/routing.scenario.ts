@@ -1,9 +1,13 @@
-import { describe, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import type { JsonObject } from '../../../../../src/machinery/api/object.ts';
 import { ADMITS_ALL, gatewayPath, listener, on, RouteEdge, ruleOf, to } from '../../../../support/http-routes.ts';
 import { rule, useHeldClock } from '../../../../support/memory-edge.ts';
 
 useHeldClock();
+beforeEach(() => {
+  vi.stubGlobal('IdentityTransformStream', TransformStream);
+  return () => void vi.unstubAllGlobals();
+});
 
 const header = (name: string, value: string, type?: string) => ({ name, value, ...(type && { type }) });
 const filtered = (match: string, ...filters: JsonObject[]) => ruleOf(match, 'web', { filters });
@@ -310,6 +314,20 @@ describe('filters', () => {
       expect(routes.edge.deliveries.map(({ signal }) => signal.aborted)).toEqual([true, true]);
     },
   );
+
+  test('a response with a timeout is piped unless it is compressed, and a visit that ends leaves no timer', async () => {
+    const routes = await RouteEdge.start();
+    const { url } = await routes.route('web', { rules: [ruleOf('/', 'web', { timeouts: { request: '1m' } })] });
+    using pipe = vi.spyOn(ReadableStream.prototype, 'pipeTo');
+    const [end, timers] = [new AbortController(), vi.getTimerCount()];
+    for (const headers of [{}, { 'content-encoding': 'gzip' }] as Record<string, string>[]) {
+      routes.edge.respond = () => new Response('served', { headers });
+      await routes.edge.delivered(url, { signal: end.signal });
+    }
+    const waiting = vi.getTimerCount() - timers;
+    end.abort();
+    expect([pipe.mock.calls.length, waiting, vi.getTimerCount() - timers]).toEqual([1, 2, 0]);
+  });
 
   test('what is left out gets a warning, and the rule is served', async () => {
     const routes = await RouteEdge.start();
