@@ -97,27 +97,44 @@ export async function publishGatewayStatus(cluster: ControllerClient, namespace:
 const namespacesIn = (refs: JsonValue | undefined): string[] =>
   objects(refs).flatMap(({ namespace }) => text(namespace) || []);
 
+/** The namespaces of a route's parents, also of those that only its status still has. */
+const parentsOf = (route: KubeObject): string[] => [
+  ...parentNamespacesOf(route),
+  ...namespacesIn(ownParentsOf(route).map(({ parentRef }) => parentRef ?? {})),
+];
+
+/** Whether the status of other namespaces can depend on this one. */
+async function reachesOthers(cluster: ControllerClient, { rows }: GatewayKinds, namespace: string): Promise<boolean> {
+  for (const row of [rows.get('gateways') ?? [], rows.get('referencegrants') ?? []].flat())
+    if (await cluster.some(row, { namespace }, () => true)) return true;
+  const hasOtherParent = (route: KubeObject): boolean => parentsOf(route).some((one) => one !== namespace);
+  return rows.has('httproutes') && cluster.some(rows.get('httproutes')!, { namespace }, hasOtherParent);
+}
+
 /**
  * After a change in a namespace, for every namespace whose status can depend on it. The change can alter its own table,
  * and those of the parents of routes that are in it or use it. A table then matters to all routes that name it.
+ * `isAccess`: a Gateway or a grant has changed.
  */
-export async function followGatewayInputs(cluster: ControllerClient, changed: string): Promise<void> {
-  const { rows } = await kindsIn(cluster);
+export async function followGatewayInputs(
+  cluster: ControllerClient,
+  changed: string,
+  isAccess: boolean,
+): Promise<void> {
+  const kinds = await kindsIn(cluster);
+  const { rows } = kinds;
   const [routes, gateways] = [rows.get('httproutes'), rows.get('gateways')];
   if (routes === undefined && gateways === undefined) return;
   const classes = rows.get('gatewayclasses');
   // A release that served no routes has left neither the class nor any status.
   if (classes && (await cluster.get(classes, '', GATEWAY_CLASS)) === undefined)
     await cluster.enqueue([allGatewaysWork]);
+  if (!isAccess && !(await reachesOthers(cluster, kinds, changed))) return publishGatewayStatus(cluster, changed);
   const [tables, users] = [new Set([changed]), new Map<string, Set<string>>()];
   const visitRoute = (route: KubeObject): void => {
     const own = route.metadata.namespace!;
-    const parents = [
-      ...parentNamespacesOf(route),
-      ...namespacesIn(ownParentsOf(route).map(({ parentRef }) => parentRef ?? {})),
-    ];
     const backends = objects(at(route, 'spec', 'rules')).flatMap(({ backendRefs }) => namespacesIn(backendRefs));
-    for (const parent of parents) {
+    for (const parent of parentsOf(route)) {
       if (own === changed || backends.includes(changed)) tables.add(parent);
       users.set(parent, (users.get(parent) ?? new Set()).add(own));
     }

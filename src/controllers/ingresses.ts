@@ -11,7 +11,7 @@ import { isServed } from '../apiserver/config/served-apis.ts';
 import { reviewIngress } from '../apiserver/ingress/review.ts';
 import { NamespaceReview } from '../apiserver/ingress/shared-review.ts';
 import { endpointSlicesOf } from '../apiserver/outbound/service.ts';
-import { GATEWAY_STATUS } from '../apiserver/resources/workload-triggers/gateways.ts';
+import { GATEWAY_ACCESS, GATEWAY_STATUS } from '../apiserver/resources/workload-triggers/gateways.ts';
 import {
   ALL_INGRESSES,
   hasEdgeNames,
@@ -119,12 +119,18 @@ async function publishGatewayApi(cluster: ControllerClient, item: string): Promi
   const { followGatewayInputs, publishGatewayStatus, syncGateways } = await import('./gateways.ts');
   if (namespace === '') return syncGateways(cluster);
   const isLocal = prefix === GATEWAY_STATUS || item.endsWith(ALL_INGRESSES);
-  return isLocal ? publishGatewayStatus(cluster, namespace) : followGatewayInputs(cluster, namespace);
+  return isLocal
+    ? publishGatewayStatus(cluster, namespace)
+    : followGatewayInputs(cluster, namespace, prefix === GATEWAY_ACCESS);
 }
 
+/** Ingresses come first, so that they never wait for routes that fail. */
 export async function publishIngress(cluster: ControllerClient, item: string): Promise<void> {
+  if (!item.includes(':')) await publishOwn(cluster, item);
   await publishGatewayApi(cluster, item);
-  if (item.includes(':')) return;
+}
+
+async function publishOwn(cluster: ControllerClient, item: string): Promise<void> {
   if (item === '') return syncAll(cluster);
   if (item.endsWith('/')) return cluster.enqueueFor(ingresses, { namespace: item.slice(0, -1) }, allWorkFor);
   if (item.endsWith(`/${ALL_INGRESSES}`)) return reportSharedProblems(cluster, item.split('/')[0]!);

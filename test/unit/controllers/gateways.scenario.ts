@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { gatewayDefinitions } from '../../../src/apiserver/bootstrap/gateway-definitions.ts';
 import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
 import type { JsonObject } from '../../../src/machinery/api/object.ts';
@@ -218,4 +218,21 @@ test("a listener's certificate is checked, and that of another namespace only wi
     stringData: { 'tls.crt': cert, 'tls.key': key },
   });
   expect([...states, await reference()]).toEqual(['RefNotPermitted', 'InvalidCertificateRef', 'ResolvedRefs']);
+});
+
+test("a namespace's changes read the routes of others only if it shares something with them", async () => {
+  const { cluster, route, service, gateway, parents } = await started();
+  await route({ parentRefs: [{ name: 'own', namespace: 'team' }] });
+  await cluster.settle();
+  using list = vi.spyOn(cluster.keyspace, 'list');
+  const readsAll = async (write: Promise<unknown>) => {
+    list.mockClear();
+    await write.then(() => cluster.settle());
+    return list.mock.calls.some(([{ prefix }]) => prefix.endsWith('/httproutes/'));
+  };
+  expect([await readsAll(service('team')), await readsAll(route({}, 'team'))]).toEqual([false, false]);
+  expect(await readsAll(gateway({ listeners: [listener('http', ADMITS_ALL)] }, 'team'))).toBe(true);
+  expect(await parents()).toHaveLength(1);
+  await cluster.api.delete(`${gatewayPath('gateways', 'team')}/own`, {});
+  expect(await parents()).toEqual([]);
 });

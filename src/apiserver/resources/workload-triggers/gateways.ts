@@ -11,6 +11,8 @@ import { type Change, differs, edited, groupKindOf, isNew, statesOf } from '../c
 /** The beginnings of items. A namespace follows, and no item for an Ingress has a colon. */
 export const GATEWAY_STATUS = 'gateway-status:';
 const GATEWAY_INPUTS = 'gateway-inputs:';
+/** As for other inputs, after a change of a Gateway or grant, which may have been the namespace's last. */
+export const GATEWAY_ACCESS = 'gateway-access:';
 
 const HAS_GATEWAY = 'gateway';
 const GATEWAY = `${GATEWAY_GROUP}/Gateway`;
@@ -75,7 +77,7 @@ export function gatewayTrigger(change: Change, { ingress }: Config): WorkItem[] 
       return routeWork(change);
     case GATEWAY:
     case `${GATEWAY_GROUP}/ReferenceGrant`:
-      return isDue() ? [inputsWork(namespace)] : [];
+      return isDue() ? [controllerWork('ingress', GATEWAY_ACCESS + namespace)] : [];
     case `${GATEWAY_GROUP}/GatewayClass`:
       return isDue() ? [allGatewaysWork] : [];
     case 'apiextensions.k8s.io/CustomResourceDefinition':
