@@ -21,6 +21,7 @@ import { RouteIndex } from './route-index.ts';
 import { mergeSlashes } from './target.ts';
 
 const GUARD_STEPS = 50;
+const MAX_ID_LENGTH = 200;
 
 /** A protection, and the paths that it holds for. */
 export interface Guard {
@@ -67,12 +68,17 @@ const placeOf = (role: Route['role'], host: string, path: string): string =>
 export const wildcardsOf = (host: string): string[] =>
   [...host.matchAll(/\./g)].map(({ index }) => `*${host.slice(index)}`);
 
+const isOfIngress = ({ ingress }: Guard): boolean => !ingress.includes('/');
+
 /** `label`: the generated name of the guard's host, if it has one of its own. */
 export function addGuard({ byHost }: Guards, host: string, label: string | undefined, guard: Guard): void {
   const { ingress, route, isRefusal } = guard;
-  const id = JSON.stringify([isRefusal, route?.type, route?.path, route?.http?.conditions, route?.http?.specificity]);
-  spend(id.length);
-  for (const key of new Set([keyOf(host), `.${label ?? ''}`])) {
+  const { conditions, specificity } = route?.http ?? {};
+  const text = JSON.stringify([isRefusal, isOfIngress(guard), route?.type, route?.path, conditions, specificity]);
+  spend(text.length);
+  // Each host of an HTTPRoute would keep a copy of a long match, so that has a group of its own.
+  const id = route?.http && text.length > MAX_ID_LENGTH ? `${isRefusal} ${route.http.order}` : text;
+  for (const key of new Set([keyOf(host), label ? `.${label}` : []].flat())) {
     const own = byHost.get(key) ?? { groups: new Map<string, Group>(), index: new RouteIndex<Group>() };
     const group: Group = own.groups.get(id) ?? new Map();
     if (group.size === 0) own.index.add(route, group);
@@ -180,10 +186,11 @@ export function guardOf(
   const tiers = [named, ...wildcardsOf(hosts[0]!).map((wildcard) => [wildcard]), ['']];
   for (const [level, tier] of tiers.entries()) {
     const [isMatchedTier, usesRegex] = [tier.includes(matched.host), tier.some((host) => guards.regexHosts.has(host))];
-    const applies = ({ route }: Guard): boolean => {
-      if (route === undefined) return true;
+    const applies = (guard: Guard): boolean => {
+      const { route } = guard;
       // The wildcard of an Ingress stands for one label.
-      if (level > 1 && tier[0] !== '' && route.http === undefined) return false;
+      if (level > 1 && tier[0] !== '' && isOfIngress(guard)) return false;
+      if (route === undefined) return true;
       if (route.path === '') return matched.path === '';
       spend(route.path.length >> 2);
       // The guards of a route without a host are also found under its name, which comes earlier.

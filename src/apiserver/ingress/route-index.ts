@@ -10,6 +10,9 @@ import type { Route } from './plan.ts';
 /** The first character of a key says how the paths of Ingresses must be read for it to count. */
 const [ALWAYS, AS_LITERAL, AS_PATTERN] = ['a', 'l', 'p'];
 
+/** Each host has its own copy of a key. */
+const MAX_KEY_LENGTH = 128;
+
 /** The items whose paths begin alike. */
 interface Bucket<T> {
   plain: T[];
@@ -19,7 +22,9 @@ interface Bucket<T> {
 
 function keysOf(route: Route | undefined): string[] {
   const path = route?.path ?? '';
-  const [literal, pattern] = [path, requiredStartOf(path)].map((one) => asciiLowerCase(trimRight(one, '/')));
+  const [literal, pattern] = [path, requiredStartOf(path)].map((one) =>
+    asciiLowerCase(trimRight(one.slice(0, MAX_KEY_LENGTH), '/')),
+  );
   if (route?.http !== undefined) return [ALWAYS + (route.type === 'RegularExpression' ? pattern : literal)];
   return literal === pattern ? [ALWAYS + literal] : [AS_LITERAL + literal, AS_PATTERN + pattern];
 }

@@ -5,6 +5,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { estimateValues } from '../../machinery/codec/limits.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import type { Keyspace, ListRequest, Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
+import { isolateMemory, MemoryExhaustedError, type Reservation } from '../../util/memory-budget.ts';
 import { allocate, metered, newMeter, spend, WorkExceeded } from '../../util/work-meter.ts';
 import type { Budget } from './budgets.ts';
 import { Page, sentenceOf } from './page.ts';
@@ -14,6 +15,8 @@ import { MAX_ROUTE_BYTES, TOO_LARGE } from './plan.ts';
 const UNRESERVED_BYTES = 256 << 10;
 /** Memory of a record besides its value, and of a decoded value. */
 const [RECORD_BYTES, VALUE_BYTES] = [600, 32];
+/** A review holds the records, and the table that it makes of them. */
+const REVIEW_COPIES = 2;
 
 /** It is kept like routes, so that the previous routes end and the records are not read for each request. */
 export class TooLarge extends Page {
@@ -43,6 +46,8 @@ export interface ReaderOptions {
   consistency?: ListRequest['consistency'];
   /** For a read on behalf of visitors. */
   budget?: Budget;
+  /** Of the API's request that the read is for. */
+  signal?: AbortSignal;
   /** An object that is about to be stored, in place of the one that has its key. */
   written?: StoredRecord | undefined;
 }
@@ -64,12 +69,14 @@ export class RecordReader {
   readonly #end = new AbortController();
   #bytes = 0;
   #covered = UNRESERVED_BYTES;
+  /** Without a budget. */
+  #memory: Reservation | undefined;
 
   constructor(keyspace: Pick<Keyspace, 'list'>, options: ReaderOptions = {}) {
     [this.#keyspace, this.#options] = [keyspace, options];
   }
 
-  /** Throws {@link TooLarge}, or 429. `all` has the records that were read until then. */
+  /** Throws {@link TooLarge}, or an error for 429. `all` has the records that were read until then. */
   async list(query: Query, all: StoredRecord[] = []): Promise<StoredRecord[]> {
     const { written } = this.#options;
     const add = (record: StoredRecord): void => {
@@ -85,12 +92,12 @@ export class RecordReader {
   /** Holds no record. There is no version if nothing below the prefix has changed since the revision `known`. */
   async scan(given: Query, visit: (record: StoredRecord) => unknown, known?: Revision): Promise<Listing> {
     const { keeps, ...query } = given;
-    const { consistency = { type: 'linearizable' } } = this.#options;
+    const { consistency = { type: 'linearizable' }, signal } = this.#options;
     // Only the first page may be left out.
     const list: Keyspace['list'] = (one) => this.#keyspace.list(known && !one.after ? { ...one, known } : one);
     const hash = createHash('sha256');
     let revision = Infinity;
-    for await (const page of pagesOf({ list }, { ...query, limit: 0, consistency }, { snapshot: false })) {
+    for await (const page of pagesOf({ list }, { ...query, limit: 0, consistency }, { snapshot: false, signal })) {
       this.policyRevision = Math.max(this.policyRevision, page.policyRevision);
       if (page.unchanged) return { query: given, revision: page.revision, version: undefined };
       revision = Math.min(revision, page.revision);
@@ -133,6 +140,7 @@ export class RecordReader {
 
   release(): void {
     this.#end.abort();
+    this.#memory?.release();
   }
 
   #hold(bytes: number): void {
@@ -140,7 +148,15 @@ export class RecordReader {
     if (this.#bytes > MAX_ROUTE_BYTES) throw new TooLarge();
     if (this.#bytes <= this.#covered || this.#end.signal.aborted) return;
     const more = Math.max(this.#bytes - this.#covered, UNRESERVED_BYTES);
-    this.#options.budget?.reserve(more, this.#end.signal);
     this.#covered += more;
+    if (this.#options.budget) this.#options.budget.reserve(more, this.#end.signal);
+    else this.#reserve(REVIEW_COPIES * this.#covered);
+  }
+
+  /** Any number of writes can be reviewed at once. They hold records already, so they must not queue. */
+  #reserve(bytes: number): void {
+    this.#memory ??= isolateMemory.tryReserve(bytes, 'request', this.#options.signal);
+    if (!this.#memory || !isolateMemory.canGrow(this.#memory.bytes, bytes)) throw new MemoryExhaustedError();
+    this.#memory.resize(bytes);
   }
 }

@@ -7,19 +7,22 @@ import { spend } from '../../util/work-meter.ts';
 import type { Config } from '../config/index.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { mergeCanaries } from './canaries.ts';
-import { type Attached, NOTHING_ATTACHED, readAttached } from './gateway/attached.ts';
+import { type Attached, NOTHING_ATTACHED, readAttached, tooLarge } from './gateway/attached.ts';
 import type { GatewayKinds } from './gateway/kinds.ts';
 import { type Placed, placeRoutes } from './gateway/placement.ts';
 import { readReferences } from './gateway/references.ts';
 import { newPatternMeter } from './patterns.ts';
-import { MAX_RULES, type Plan, planIngress, ruleCountOf, serviceNamesOf } from './plan.ts';
+import { MAX_ROUTE_BYTES, MAX_RULES, type Plan, planIngress, ruleCountOf, serviceNamesOf, TOO_LARGE } from './plan.ts';
 import { decoded, type RecordReader, TooLarge } from './route-records.ts';
 import { addIngress, emptyRules, type Rules } from './rules.ts';
 import { readServices } from './service-records.ts';
-import type { Services } from './services.ts';
+import { ITEM_BYTES, type Services } from './services.ts';
 
 /** For each route without a host that a canary is merged into. */
 const PRIMARY_BYTES = 40;
+/** The memory of what is read from an HTTPRoute, for each character of its spec. */
+const SPEC_COPIES = 3;
+const TOO_MUCH = `they exceed ${MAX_RULES} hosts and paths, or ${MAX_ROUTE_BYTES >> 20} MiB with their Services, EndpointSlices and policies, or have too many backends, endpoints or annotations`;
 
 export interface Table extends Rules {
   namespace: string;
@@ -74,7 +77,13 @@ function planIngresses(
 }
 
 /** Throws {@link TooLarge}. */
-export async function readTable(
+export const readTable: typeof compile = (reader, config, kinds, namespace) =>
+  compile(reader, config, kinds, namespace).catch((error: unknown) => {
+    // The general message names only Ingresses.
+    throw error instanceof TooLarge && error.clause === TOO_LARGE && kinds.rows.size > 0 ? tooLarge(TOO_MUCH) : error;
+  });
+
+async function compile(
   reader: RecordReader,
   config: Config,
   kinds: GatewayKinds,
@@ -98,7 +107,9 @@ export async function readTable(
     const room = MAX_RULES - sum(ingresses.map(ruleCountOf));
     const placed = placeRoutes(rules, uid, attached, { ...references, services }, room);
     const hasSeveralNames = new Set(rules.labels.values().flatMap((labels) => labels.values())).size > 1;
-    const table = { ...rules, namespace, named, services, hasSeveralNames, textBytes: textBytes + 2 * attached.bytes };
+    const backends = sum(specs.flatMap((spec) => spec.rules.map((rule) => rule.backends.length)));
+    const routeBytes = SPEC_COPIES * attached.bytes + ITEM_BYTES * backends;
+    const table = { ...rules, namespace, named, services, hasSeveralNames, textBytes: textBytes + routeBytes };
     return { table, attached, placed, plans };
   });
 }

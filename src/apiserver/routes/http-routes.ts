@@ -20,8 +20,8 @@ import type { AppDeps, PathHandler } from './deps.ts';
 
 export const RESOURCES = { HTTPRoute: 'httproutes', Gateway: 'gateways' } as const;
 
-const sourceOf = ({ keyspace, config, policy }: RequestContext): ReviewSource =>
-  new ReviewSource(keyspace, config, kindsOf(policy.bundle));
+const sourceOf = ({ keyspace, config, policy, request }: RequestContext): ReviewSource =>
+  new ReviewSource(keyspace, config, kindsOf(policy.bundle), { signal: request.signal });
 
 /** Undefined if it does not exist, or its CRD does not. */
 export async function lookUpServed(

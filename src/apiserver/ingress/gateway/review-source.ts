@@ -38,11 +38,14 @@ export class ReviewSource {
 
   /** Each read has the limits of one table. Beyond them it gives the problem. */
   async read<T>(work: (reader: RecordReader) => Promise<T>): Promise<T | Problem> {
+    const reader = new RecordReader(this.#keyspace, this.#options);
     try {
-      return await work(new RecordReader(this.#keyspace, this.#options));
+      return await work(reader);
     } catch (error) {
       if (!(error instanceof TooLarge)) throw error;
       return { reason: 'TooManyRules', message: error.clause };
+    } finally {
+      reader.release();
     }
   }
 

@@ -3,6 +3,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { encodeStored } from '../../../machinery/codec/stored.ts';
 import { PLAIN_META } from '../../../protocol/storage/keyspace.ts';
+import { MemoryExhaustedError } from '../../../util/memory-budget.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { closedIngresses } from '../../ingress/gateway/conflicts.ts';
 import { reviewGateways } from '../../ingress/gateway/gateway-review.ts';
@@ -12,7 +13,12 @@ import { reviewRoutes } from '../../ingress/gateway/route-review.ts';
 import { keyOf } from '../../resources/keys.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
 
-export async function gatewayProblems(ctx: RequestContext, resource: Resource, object: KubeObject): Promise<Problem[]> {
+const NOT_REVIEWED: Problem = {
+  reason: 'MoreProblems',
+  message: 'the server is too busy to check the routes of this namespace now. Any problems will appear as events',
+};
+
+async function review(ctx: RequestContext, resource: Resource, object: KubeObject): Promise<Problem[]> {
   const [{ namespace = '', name = '' }, kinds] = [object.metadata, kindsOf(ctx.policy.bundle)];
   const routes = kinds.rows.get('httproutes');
   const consistency = { type: 'leader' } as const;
@@ -29,9 +35,19 @@ export async function gatewayProblems(ctx: RequestContext, resource: Resource, o
     createRevision: 1,
     modRevision: 1,
   };
-  const source = new ReviewSource(ctx.keyspace, ctx.config, kinds, { consistency, written });
+  const source = new ReviewSource(ctx.keyspace, ctx.config, kinds, {
+    consistency,
+    written,
+    signal: ctx.request.signal,
+  });
   if (resource.resource === 'httproutes') return (await reviewRoutes(source, namespace, [object]))[0]!.problems;
   if (resource.resource === 'gateways') return (await reviewGateways(source, namespace, [object]))[0]!.problems;
   const compiled = await source.table(namespace);
   return isProblem(compiled) ? [compiled] : (closedIngresses(compiled).get(name) ?? []);
 }
+
+export const gatewayProblems: typeof review = (...args) =>
+  review(...args).catch((error: unknown) => {
+    if (error instanceof MemoryExhaustedError) return [NOT_REVIEWED];
+    throw error;
+  });

@@ -1,15 +1,22 @@
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { Budget } from '../../../../../src/apiserver/ingress/budgets.ts';
+import { kindsOf } from '../../../../../src/apiserver/ingress/gateway/kinds.ts';
 import { capturesOf, matchesWhole, requiredStartOf } from '../../../../../src/apiserver/ingress/patterns.ts';
+import { RecordReader } from '../../../../../src/apiserver/ingress/route-records.ts';
+import { readTable } from '../../../../../src/apiserver/ingress/table.ts';
+import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
+import type { TenantUid } from '../../../../../src/machinery/api/identity.ts';
 import { encodeStored } from '../../../../../src/machinery/codec/stored.ts';
-import { GATEWAY_GROUP } from '../../../../../src/machinery/meta/gateway.ts';
+import { GATEWAY_GROUP, ROUTE_REPORT_PATH } from '../../../../../src/machinery/meta/gateway.ts';
 import { PLAIN_META } from '../../../../../src/protocol/storage/keyspace.ts';
+import { isolateMemory } from '../../../../../src/util/memory-budget.ts';
 import { PrefixTree } from '../../../../../src/util/prefix-tree.ts';
 import { userRegex } from '../../../../../src/util/user-regex.ts';
 import { ADMITS_ALL, EXTENSION, listener, on, RouteEdge, ruleOf, to } from '../../../../support/http-routes.ts';
 import { nginxAnnotations } from '../../../../support/ingress.ts';
 import { rule, useHeldClock } from '../../../../support/memory-edge.ts';
+import { viewOf } from '../../../../support/view.ts';
 
 useHeldClock();
 
@@ -41,6 +48,11 @@ async function store(routes: RouteEdge, kind: 'Ingress' | 'HTTPRoute', all: Stor
   });
   await routes.edge.app.keyspace.propose({ conditions: [], operations });
   vi.advanceTimersByTime(2_000);
+}
+
+async function tableOf({ edge: { app, config } }: RouteEdge) {
+  const kinds = kindsOf(await currentPolicy(config.tenant.uid as TenantUid, viewOf(app.keyspace)));
+  return readTable(new RecordReader(app.keyspace), config, kinds, 'default');
 }
 
 async function stepsOf(routes: RouteEdge, url: string): Promise<number> {
@@ -137,6 +149,10 @@ test.each<[string, Stored[]]>([
       },
     })),
   ],
+  [
+    'they exceed 5000 hosts and paths, or 6 MiB with their Services, EndpointSlices and policies, or have too many backends, endpoints or annotations',
+    times(7, () => ({ annotations: { note: 'a'.repeat(1 << 20) }, spec: {} })),
+  ],
   ['the specs of its HTTPRoutes exceed 2 MiB', times(4, () => ({ spec: { rules: [long] } }))],
   [
     'its routes, backends and policies are in more than 16 namespaces',
@@ -208,4 +224,30 @@ test('the index leaves out no pattern that matches', () => {
     expect([...tree.along(text)]).toEqual([...new Set(keys)].filter((key) => text.startsWith(key)).sort());
   };
   fc.assert(fc.property(fc.array(textOf(['a', 'b'], 5)), textOf(['a', 'b'], 6), findsPrefixes));
+});
+
+test('the hosts of a route keep no copies of its long paths and conditions', async () => {
+  const routes = await RouteEdge.start();
+  const path = `/${'A'.repeat(1_000)}`;
+  const matchOf = (last: string) => on(path, { headers: [{ name: 'a', value: 'a'.repeat(4_000) + last }] });
+  const rules = [ruleOf('/'), { matches: ['1', '2'].map(matchOf), filters: [EXTENSION] }];
+  const { url } = await routes.route('web', { hostnames: [HOST], rules });
+  using keys = vi.spyOn(PrefixTree.prototype, 'obtain');
+  const { table } = await tableOf(routes);
+  const ids = [...table.guards.byHost.get(HOST)!.groups.keys()];
+  expect([ids.length, keys.mock.calls.length > 0]).toEqual([2, true]);
+  expect([...ids, ...keys.mock.calls.map(([key]) => key)].filter(({ length }) => length > 200)).toEqual([]);
+  expect(await routes.reached(`${url}${path};a`, { headers: { a: `${'a'.repeat(4_000)}2` } })).toBe(500);
+});
+
+test('a review that finds no memory is left out with a warning, and its write succeeds', async () => {
+  const routes = await RouteEdge.start();
+  await store(routes, 'HTTPRoute', [{ spec: { rules: [long] } }]);
+  const create = async (name: string) =>
+    (await routes.create('HTTPRoute', name, { parentRefs: [{ name: 'gunwale' }], rules: [ruleOf('/')] })).warnings;
+  const { reserved } = isolateMemory.usage;
+  expect([await create('first'), isolateMemory.usage.reserved]).toEqual(['', reserved]);
+  using _full = vi.spyOn(isolateMemory, 'canGrow').mockReturnValue(false);
+  expect(await create('second')).toContain('too busy to check');
+  expect((await routes.edge.app.call('GET', `${ROUTE_REPORT_PATH}?namespace=default`)).status).toBe(429);
 });
