@@ -1,7 +1,7 @@
 /** Reads a Gateway, and decides which of its listeners and hosts a route attaches to. */
-import { at, mapOf, objects, present, size, text, textOr } from '../../../machinery/api/fields.ts';
+import { at, int, mapOf, objects, present, size, text, textOr } from '../../../machinery/api/fields.ts';
 import { requirementsOf } from '../../../machinery/api/label-selector.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { BUILT_IN_PARENT, GATEWAY_GROUP } from '../../../machinery/meta/gateway.ts';
 import type { Requirement } from '../../../protocol/storage/keyspace.ts';
 import { spend } from '../../../util/work-meter.ts';
@@ -13,7 +13,7 @@ import * as schemas from './schemas.ts';
 const { quoted } = schemas;
 const LISTENER_STEPS = 200;
 /** Annotations with which a cloud's load balancer is made internal, or limited to addresses. */
-const FOR_LOAD_BALANCER = /load-?balancer|internal|source-range/i;
+const FOR_LOAD_BALANCER = /\/.*(?:load-?balancer|internal|source-range|service-type)/i;
 
 export interface Listener {
   name: string;
@@ -63,7 +63,7 @@ function readListener(given: JsonValue): Listener {
     ({ group, kind }) => textOr(group, GATEWAY_GROUP) !== GATEWAY_GROUP || kind !== 'HTTPRoute',
   );
   const { from = 'Same', selector } = valid?.allowedRoutes?.namespaces ?? {};
-  const requirements = isObject(selector as JsonValue) ? requirementsOf(selector as JsonObject) : undefined;
+  const requirements = selector && requirementsOf(selector as JsonObject);
   if (from === 'Selector' && requirements === undefined) faults.push('has no valid selector for its namespaces');
   const options: Unhonored = { problems: [], protections: [] };
   for (const [key, value] of Object.entries(mapOf(at(given, 'tls', 'options'))))
@@ -75,7 +75,7 @@ function readListener(given: JsonValue): Listener {
   return {
     name,
     hostname: valid?.hostname ?? '',
-    port: Number(at(given, 'port')),
+    port: int(at(given, 'port')),
     isHttps: protocol === 'HTTPS',
     fault: isHttp ? invalid : { reason: 'UnsupportedProtocol', message: unsupported },
     takesHttpRoutes: isHttp && (kinds.length === 0 || others.length < kinds.length),
@@ -109,8 +109,11 @@ function faultOf({ spec }: KubeObject, listeners: Listener[]): Problem | undefin
   return { reason: 'ListenersNotValid', message: 'the Gateway has no valid listener for HTTP or HTTPS' };
 }
 
-function addUnhonoredFields({ spec }: KubeObject, found: Unhonored): void {
+function addUnhonoredFields({ metadata, spec }: KubeObject, found: Unhonored): void {
   const { problems, protections } = found;
+  // Istio and others copy a Gateway's own annotations to its load balancer too.
+  for (const [key, value] of Object.entries(metadata.annotations ?? {}))
+    if (!isForController(key) && FOR_LOAD_BALANCER.test(key)) addUnhonored(found, [key, value], '', ' of the Gateway');
   if (size(at(spec, 'tls', 'frontend')) > 0) protections.push('field tls.frontend of the Gateway');
   for (const [key, value] of Object.entries(mapOf(at(spec, 'infrastructure', 'annotations'))))
     if (isForController(key) || FOR_LOAD_BALANCER.test(key))

@@ -1,10 +1,12 @@
 /** Finds the policies of other controllers that attach to a route, a Service or a Gateway. The edge enforces none. */
+import * as v from 'valibot';
 import { at, objects, text, textOr } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { policyTargetsOf } from '../../../machinery/meta/gateway.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Identity } from './route-spec.ts';
+import * as schemas from './schemas.ts';
 
 const TARGET_STEPS = 100;
 
@@ -21,6 +23,9 @@ export type TargetKind = 'HTTPRoute' | 'Service' | 'Gateway' | 'GatewayClass';
 /** Whether a policy may attach to an object of another namespace. */
 type Permits = (policy: KubeObject, namespace: string) => boolean;
 
+/** One that cannot be read may be meant for any object. */
+const selectorOf = (target: JsonObject): JsonObject => (v.is(v.object(schemas.selector.entries), target) ? target : {});
+
 export class Policies {
   /** By `KIND/NAMESPACE/NAME` of the target. A selector has no name. */
   readonly #targets = new Map<string, (Policy & { selector: JsonObject | undefined })[]>();
@@ -30,7 +35,7 @@ export class Policies {
     const [kind, { name, namespace: own = '' }] = [text(policy.kind), policy.metadata];
     const selectors = new Set(objects(at(policy, 'spec', 'targetSelectors')));
     for (const target of policyTargetsOf(policy)) {
-      const selector = selectors.has(target) || !target.name ? target : undefined;
+      const selector = selectors.has(target) || !target.name ? selectorOf(target) : undefined;
       // What a selector says about namespaces differs between controllers, so it counts wherever it is permitted.
       const isWide = target.kind === 'GatewayClass' || (!target.namespace && (own === '' || 'namespaces' in target));
       spend(TARGET_STEPS * namespaces.length);

@@ -1,7 +1,7 @@
 /** What the edge makes of some HTTPRoutes of one namespace, on all their parents. */
-import { at, size } from '../../../machinery/api/fields.ts';
+import { at, list } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { BUILT_IN_PARENT, GATEWAY_CLASS, type RouteEntry } from '../../../machinery/meta/gateway.ts';
+import { BUILT_IN_PARENT, GATEWAY_CLASS, GATEWAY_GROUP, type RouteEntry } from '../../../machinery/meta/gateway.ts';
 import { newMeter } from '../../../util/work-meter.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
 import { newPatternMeter } from '../patterns.ts';
@@ -63,6 +63,16 @@ function missingParent({ others }: Parents, { name }: ParentRef, home: string): 
     reason: 'OtherClass',
     message: `${gateway} has a class that does not exist. Give it the class "${GATEWAY_CLASS}"`,
   };
+}
+
+/** For the references that are not to Gateways. A Service is the parent in a mesh, whose pods do the routing. */
+function otherParentProblems(route: KubeObject): Problem[] {
+  const refs = list(at(route, 'spec', 'parentRefs'));
+  const meshed = refs.filter((one) => at(one, 'kind') === 'Service').length;
+  if (refs.length === 0) return [{ reason: 'ParentNotFound', message: `the HTTPRoute has no parent. ${REMEDY}` }];
+  if (refs.length <= meshed + parentRefsOf(route).length) return [];
+  const message = `a parent is ignored, because it is not a valid reference to the kind Gateway of the group "${GATEWAY_GROUP}"`;
+  return [{ reason: 'UnsupportedParent', message }];
 }
 
 function namesOf(source: ReviewSource, { table }: Compiled, { owner, routes, gateway }: Placement): Name[] {
@@ -142,10 +152,6 @@ function finished({ route, parents, missing, plan, isServed }: Draft): RouteRevi
     port: Number(backend.port),
   }));
   const deadEnds = rules.flatMap(({ rule }) => deadEndProblem(rule));
-  const hasNoParent = size(at(route, 'spec', 'parentRefs')) === 0;
-  const unattached = hasNoParent
-    ? [{ reason: 'ParentNotFound', message: `the HTTPRoute has no parent. ${REMEDY}` }]
-    : missing;
   const ofParents = parents.flatMap(({ problems }) => problems);
   return {
     route,
@@ -154,7 +160,7 @@ function finished({ route, parents, missing, plan, isServed }: Draft): RouteRevi
     unresolved: tooLarge ?? rules.flatMap(({ rule }) => rule.backends).find(({ fault }) => fault)?.fault,
     refused: { problems: refused, isAll: refused.length > 0 && refused.length === rules.length },
     general,
-    problems: bounded([...unattached, ...ofParents, ...general]),
+    problems: bounded([...otherParentProblems(route), ...missing, ...ofParents, ...general]),
     failures: bounded([
       ...ofParents.filter(({ reason }) => reason === 'TooManyRules' || reason === 'UnsupportedValue'),
       ...(isServed && deadEnds.length === rules.length ? deadEnds : []),

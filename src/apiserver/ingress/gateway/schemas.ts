@@ -3,6 +3,7 @@
  * nothing that is stored is taken on trust.
  */
 import * as v from 'valibot';
+import { isObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { GATEWAY_GROUP } from '../../../machinery/meta/gateway.ts';
 
 const integer = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max));
@@ -14,7 +15,11 @@ const port = integer(1, 65_535);
 const namespace = textOf(/^[a-z0-9][a-z0-9-]*$/, 63);
 const name = v.pipe(v.string(), v.minLength(1), v.maxLength(253));
 const token = textOf(/^[\w!#$%&'*+.^`|~-]+$/, 256);
-const preciseHostname = textOf(/^[a-z0-9][a-z0-9.-]*$/, 253);
+/** It becomes part of a URL, which reads some names as addresses. */
+const preciseHostname = v.pipe(
+  textOf(/^[a-z0-9][a-z0-9.-]*$/, 253),
+  v.check((host) => URL.parse(`https://${host}`)?.hostname === host),
+);
 const duration = textOf(/^(?:\d{1,5}(?:h|ms|m|s)){1,4}$/, 28);
 const matchType = v.optional(v.picklist(['Exact', 'RegularExpression']), 'Exact');
 
@@ -114,6 +119,20 @@ export const routeSpec = v.strictObject({
   useDefaultGateways: v.optional(v.unknown()),
 });
 
+const isLabels = (value: unknown): boolean =>
+  isObject(value as JsonValue) && Object.values(value as object).every((one) => typeof one === 'string');
+
+const requirement = v.strictObject({
+  key: v.string(),
+  operator: v.picklist(['In', 'NotIn', 'Exists', 'DoesNotExist']),
+  values: v.optional(v.array(v.string())),
+});
+
+export const selector = v.strictObject({
+  matchLabels: v.optional(v.custom(isLabels)),
+  matchExpressions: v.optional(v.array(requirement)),
+});
+
 export const listener = v.strictObject({
   name,
   hostname: v.optional(hostname),
@@ -132,7 +151,7 @@ export const listener = v.strictObject({
       namespaces: v.optional(
         v.strictObject({
           from: v.optional(v.picklist(['All', 'Selector', 'Same'])),
-          selector: v.optional(v.unknown()),
+          selector: v.optional(selector),
         }),
       ),
     }),

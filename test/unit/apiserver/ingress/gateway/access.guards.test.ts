@@ -252,3 +252,15 @@ test("a route's probes reach each of its weighted backends with a GET, and no ot
     'GET /b?v=2 10.2.0.3',
   ]);
 });
+
+test('a selector that cannot be read admits no namespace', async () => {
+  const routes = await RouteEdge.start();
+  await routes.edge.namespace('team');
+  const selectors = [{ matchLabel: { a: 'b' } }, { matchLabels: 'a=b' }, { matchLabels: { a: { toString: 1 } } }, {}];
+  const listeners = selectors.map((selector, i) =>
+    listener(`http${i}`, { hostname: `${i}.test`, allowedRoutes: { namespaces: { from: 'Selector', selector } } }),
+  );
+  await routes.gateway('own', { listeners: [...listeners, listener('odd', { port: { toString: 1 } })] });
+  await routes.route('web', { namespace: 'team', parentRefs: [{ name: 'own', namespace: 'default' }] });
+  expect((await routes.entry('web', 'team'))!.names.map(({ host }) => host)).toEqual(['3.test']);
+});

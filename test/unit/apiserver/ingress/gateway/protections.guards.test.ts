@@ -136,6 +136,7 @@ test('a rule that the edge does not understand is refused, whatever its CRD lets
     [{ matches: [on('admin')] }, 'the invalid path "admin"'],
     [{ backendRefs: [to('web', { weight: -1 })] }, 'no valid value for "backendRefs.0.weight"'],
     [{ timeouts: { request: 'secret' } }, 'no valid value for "timeouts.request"'],
+    [filter({ type: 'URLRewrite', urlRewrite: { hostname: '1.2.3.4.5' } }), '"filters.urlRewrite.hostname"'],
     [setting('x-user', 'secret\r\nx-admin: 1'), 'no valid value'],
     ...['Content-Length', 'transfer_encoding', 'Host', 'CF-Connecting-IP', 'gunwale-anonymous', 'x-egress-target'].map(
       (name): [JsonObject, string] => [setting(name), 'reserved for the edge'],
@@ -179,6 +180,7 @@ test('a policy on a route, its rule, its Service or its parent closes it in publ
     [{ targetRefs: [target('HTTPRoute', 'web', { sectionName: 'typo' })] }, [403, 403]],
     [{ targetSelectors: [{ kind: 'HTTPRoute', matchLabels: { app: 'web' } }] }, [403, 403]],
     [{ targetSelectors: [{ kind: 'HTTPRoute', matchLabels: { app: 'other' } }] }, ['web', 'api']],
+    [{ targetSelectors: [{ kind: 'HTTPRoute', matchExpressions: [{ key: 'app', operator: 'Like' }] }] }, [403, 403]],
     [{ targetRefs: [target('Service', 'api')] }, ['web', 403]],
     [{ targetRefs: [target('GatewayClass', 'gunwale')] }, [403, 403]],
     [{ targetRef: { group: 'apps', kind: 'Deployment', name: 'web' } }, ['web', 'api']],
@@ -269,6 +271,11 @@ test.each<[string, object]>([
     'load-balancer-internal',
     { infrastructure: { annotations: { 'service.beta.kubernetes.io/aws-load-balancer-internal': 'true' } } },
   ],
+  [
+    'azure-load-balancer-internal',
+    { annotations: { 'service.beta.kubernetes.io/azure-load-balancer-internal': 'true' } },
+  ],
+  ['service-type', { annotations: { 'networking.istio.io/service-type': 'ClusterIP' } }],
   ['tls.options', { listeners: [listener('https', { tls: { options: { 'example.com/verify-client': 'on' } } })] }],
 ])('%s closes a Gateway, and only the Gateway can waive it', async (subject, given) => {
   const routes = await RouteEdge.start();
@@ -294,4 +301,25 @@ test('on a Gateway, a protected route without hostnames closes its path for the 
     rules: [ruleOf('/'), ruleOf('/[a-z]{5} RegularExpression'), ruleOf('/admin')],
   });
   expect(await routes.reachedAll(url, '/', '/admin', '/admin;a')).toEqual(['web', 403, 403]);
+});
+
+test('a protection of a whole wildcard host covers one label for an Ingress, and several for a route', async () => {
+  const routes = await RouteEdge.start();
+  const annotations = { 'nginx.ingress.kubernetes.io/auth-tls-secret': 'ca' };
+  await routes.edge.ingress('locked', { annotations, rules: [rule('*.example.com', '/')] });
+  const { url } = await routes.edge.ingress('deep', { rules: [rule(`a.${HOST}`, '/a'), rule('', '/')] });
+  expect(await routes.reached(url)).toBe('web');
+  await routes.route('locked', { annotations, hostnames: ['*.example.com'], rules: [ruleOf('/b')] });
+  expect(await routes.reached(url)).toBe(403);
+});
+
+test('a parent that is no Gateway gets a warning, unless it is that of a mesh', async () => {
+  const routes = await RouteEdge.start();
+  const refs = [{ kind: 'ListenerSet' }, { group: '' }, { port: 'http' }, { group: '', kind: 'Service' }, {}];
+  const warned = [];
+  for (const [i, ref] of refs.entries()) {
+    const { warnings } = await routes.route(`web${i}`, { parentRefs: [{ name: 'gunwale', ...ref }] });
+    warned.push(warnings.includes('a parent is ignored'));
+  }
+  expect(warned).toEqual([true, true, true, false, false]);
 });
