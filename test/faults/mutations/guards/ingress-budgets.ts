@@ -239,8 +239,8 @@ export const guards: Guard[] = [
   {
     guard: "a namespace's records are reserved",
     file: 'src/apiserver/ingress/route-records.ts',
-    find: '    this.#options.budget?.reserve(more, this.#end.signal);\n',
-    replace: '',
+    find: 'this.#options.budget.reserve(more, this.#end.signal);',
+    replace: 'void more;',
     test: `${BUDGETS} > a namespace with too many bytes is read under the budget, refused, and not read for each request`,
   },
   {

@@ -147,7 +147,7 @@ export const guards: Guard[] = [
   {
     guard: 'a protection holds for its generated name',
     file: 'src/apiserver/ingress/guarded-paths.ts',
-    find: `, \`.\${label ?? ''}\``,
+    find: `, label ? \`.\${label}\` : []`,
     replace: '',
     test: `${PROTECTIONS} > a protection holds for a rule that has the protected Ingress's generated name`,
   },
