@@ -236,3 +236,12 @@ test("a namespace's changes read the routes of others only if it shares somethin
   await cluster.api.delete(`${gatewayPath('gateways', 'team')}/own`, {});
   expect(await parents()).toEqual([]);
 });
+
+test('a class that arrives in a cluster without ingress is not accepted', async () => {
+  const { cluster, statusOf } = await started();
+  await cluster.restart({ ingress: 'off' });
+  await cluster.settle();
+  const [metadata, spec] = [{ name: 'copied' }, { controllerName: GATEWAY_CONTROLLER }];
+  await cluster.api.create(CLASSES, { apiVersion: `${GATEWAY_GROUP}/v1`, kind: 'GatewayClass', metadata, spec });
+  expect(linesOf((await statusOf(`${CLASSES}/copied`)).conditions)[0]).toBe('Accepted False Unsupported');
+});

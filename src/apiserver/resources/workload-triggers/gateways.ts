@@ -1,7 +1,13 @@
 /** Wakes the controller that publishes the status of HTTPRoutes and Gateways. It shares the queue of Ingresses. */
 import { at, condition, objects, present, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { GATEWAY_GROUP, HONORED, ownParentsOf, policyTargetsOf } from '../../../machinery/meta/gateway.ts';
+import {
+  GATEWAY_CONTROLLER,
+  GATEWAY_GROUP,
+  HONORED,
+  ownParentsOf,
+  policyTargetsOf,
+} from '../../../machinery/meta/gateway.ts';
 import { dnsLabelErrors } from '../../../machinery/meta/names.ts';
 import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
@@ -61,16 +67,18 @@ function policyWork(change: Change): WorkItem[] {
 }
 
 const hasOwnStatus = (object: KubeObject): boolean =>
-  ownParentsOf(object).length > 0 || condition(at(object, 'status', 'conditions'), HONORED) !== undefined;
+  at(object, 'spec', 'controllerName') === GATEWAY_CONTROLLER ||
+  ownParentsOf(object).length > 0 ||
+  condition(at(object, 'status', 'conditions'), HONORED) !== undefined;
 
 export function gatewayTrigger(change: Change, { ingress }: Config): WorkItem[] {
   const { object, writer } = change;
   const [groupKind, { namespace, name = '' }] = [groupKindOf(object), object.metadata];
-  // A restored object may have the names of another cluster.
-  if (ingress === 'off')
-    return groupKind.startsWith(GATEWAY_GROUP) && namespace && isNew(change) && hasOwnStatus(object)
-      ? [gatewayStatusWork(namespace)]
-      : [];
+  if (ingress === 'off') {
+    // A restored object may have the status of another cluster.
+    if (!groupKind.startsWith(GATEWAY_GROUP) || !isNew(change) || !hasOwnStatus(object)) return [];
+    return [namespace ? gatewayStatusWork(namespace) : allGatewaysWork];
+  }
   const isDue = (): boolean => isEdited(change) || (writer !== SERVER && edited(change, 'status'));
   switch (groupKind) {
     case `${GATEWAY_GROUP}/HTTPRoute`:
