@@ -2,7 +2,7 @@
 import { at, list } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { BUILT_IN_PARENT, GATEWAY_CLASS, GATEWAY_GROUP, type RouteEntry } from '../../../machinery/meta/gateway.ts';
-import { newMeter } from '../../../util/work-meter.ts';
+import { newMeter, type WorkMeter } from '../../../util/work-meter.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
 import { newPatternMeter } from '../patterns.ts';
 import { bounded } from '../plan.ts';
@@ -31,6 +31,8 @@ export interface ParentReview {
   rejection: Problem | undefined;
   names: Name[];
   problems: Problem[];
+  /** Set if the refused rules of others close all its matches. */
+  closed?: Problem[];
 }
 
 export interface RouteReview extends Pick<RouteEntry, 'problems' | 'failures' | 'backends'> {
@@ -44,6 +46,8 @@ export interface RouteReview extends Pick<RouteEntry, 'problems' | 'failures' | 
   /** What is not honored on any parent. */
   general: Problem[];
 }
+
+type Placed = Omit<ParentReview, 'ref' | 'rejection'>;
 
 interface Draft {
   route: KubeObject;
@@ -84,6 +88,17 @@ function namesOf(source: ReviewSource, { table }: Compiled, { owner, routes, gat
   );
 }
 
+function reviewPlacement(source: ReviewSource, compiled: Compiled, placement: Placement, meter: WorkMeter): Placed {
+  const conflicts = routeConflicts(compiled.table, placement, meter);
+  const closed = conflicts.filter(({ reason }) => reason === 'RuleClosed');
+  const honored = [...placement.routes.values()].flat().filter(({ http }) => !http!.rule.refusal);
+  return {
+    names: namesOf(source, compiled, placement),
+    problems: [...placement.problems, ...conflicts, ...source.noAddress],
+    ...(closed.length === honored.length && { closed }),
+  };
+}
+
 async function reviewParents(
   source: ReviewSource,
   home: string,
@@ -91,7 +106,7 @@ async function reviewParents(
 ): Promise<void> {
   const parents = await source.read((reader) => readParents(reader, source.kinds, home));
   const meter = newMeter();
-  const known = new Map<Placement, Pick<ParentReview, 'names' | 'problems'>>();
+  const known = new Map<Placement, Placed>();
   for (const { draft, ref } of uses) {
     const [identity, gateway] = [
       identityOf(draft.route),
@@ -113,10 +128,7 @@ async function reviewParents(
     if (placement === undefined) continue;
     if (home === identity.namespace) draft.plan = entry!.plan;
     draft.isServed ||= placement.routes.size > 0;
-    const result = known.get(placement) ?? {
-      names: namesOf(source, compiled, placement),
-      problems: [...placement.problems, ...routeConflicts(compiled.table, placement, meter), ...source.noAddress],
-    };
+    const result = known.get(placement) ?? reviewPlacement(source, compiled, placement, meter);
     known.set(placement, result);
     draft.parents.push({ ref, rejection: undefined, ...result });
   }
@@ -163,6 +175,7 @@ function finished({ route, parents, missing, plan, isServed }: Draft): RouteRevi
     problems: bounded([...otherParentProblems(route), ...missing, ...ofParents, ...general]),
     failures: bounded([
       ...ofParents.filter(({ reason }) => reason === 'TooManyRules' || reason === 'UnsupportedValue'),
+      ...parents.flatMap(({ closed = [] }) => closed),
       ...(isServed && deadEnds.length === rules.length ? deadEnds : []),
       ...used.flatMap((one) => (isFollowed(one) ? [] : one.fault!)),
     ]),

@@ -323,3 +323,14 @@ test('a parent that is no Gateway gets a warning, unless it is that of a mesh', 
   }
   expect(warned).toEqual([true, true, true, false, false]);
 });
+
+test("a route fails in the report if another's refused rule closes all its matches", async () => {
+  const routes = await RouteEdge.start();
+  await routes.route('refused', { hostnames: [HOST], rules: [ruleOf('/admin', 'web', { filters: [EXTENSION] })] });
+  const failures = [];
+  for (const paths of [['/admin'], ['/admin', '/open']]) {
+    await routes.route(`web${paths.length}`, { hostnames: [HOST], rules: paths.map((path) => ruleOf(path)) });
+    failures.push((await routes.entry(`web${paths.length}`))!.failures);
+  }
+  expect(failures).toMatchObject([[{ reason: 'RuleClosed' }], []]);
+});
