@@ -13,7 +13,7 @@ import * as schemas from './schemas.ts';
 const { quoted } = schemas;
 const LISTENER_STEPS = 200;
 /** Annotations with which a cloud's load balancer is made internal, or limited to addresses. */
-const FOR_LOAD_BALANCER = /\/.*(?:load-?balancer|internal|source-range|service-type)/i;
+const FOR_LOAD_BALANCER = /load-?balancer|internal(?!\.)|source-range|service-type/i;
 
 export interface Listener {
   name: string;

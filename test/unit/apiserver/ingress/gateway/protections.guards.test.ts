@@ -275,6 +275,7 @@ test.each<[string, object]>([
     'azure-load-balancer-internal',
     { annotations: { 'service.beta.kubernetes.io/azure-load-balancer-internal': 'true' } },
   ],
+  ['use-private-ip', { annotations: { 'load-balancer.hetzner.cloud/use-private-ip': 'true' } }],
   ['service-type', { annotations: { 'networking.istio.io/service-type': 'ClusterIP' } }],
   ['tls.options', { listeners: [listener('https', { tls: { options: { 'example.com/verify-client': 'on' } } })] }],
 ])('%s closes a Gateway, and only the Gateway can waive it', async (subject, given) => {
