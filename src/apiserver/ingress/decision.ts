@@ -1,16 +1,18 @@
 /** What the rules make of one request. All work that users program happens here without waiting, so one meter bounds it. */
-import { labelBelow } from '../../machinery/meta/ingress.ts';
+
 import { type ClientRequest, isWebSocket } from '../request/client-request.ts';
 import { type Affinity, affinityOf } from './affinity.ts';
 import { choosesCanary, viaCanary } from './canary-choice.ts';
 import { applyRule, type Filtered } from './gateway/filters.ts';
 import { type Values, valuesOf } from './matching.ts';
+import { kindOfOwner } from './owners.ts';
 import { Page } from './page.ts';
 import type { Route } from './plan.ts';
+import { labelOfPage } from './private.ts';
 import { SERVE_UNPROTECTED } from './protections.ts';
 import { appRootOf, destinationOf, headersFor, type Place, replacementOf } from './rewrites.ts';
 import type { Found } from './routes.ts';
-import { kindOfOwner, type Match, protectionOf, refusalOf, routeFor } from './rules.ts';
+import { type Match, protectionOf, refusalOf, routeFor } from './rules.ts';
 import { mergeSlashes, type PodRequest, type Target, unescaped } from './target.ts';
 
 export interface Decision extends Omit<Filtered, 'route'> {
@@ -52,9 +54,8 @@ function canaryMatch({ routes, toCanary }: Question, match: Match | undefined, r
 }
 
 function originBehind({ routes, url }: Question, origin: string): string | undefined {
-  const page = URL.parse(origin);
-  const domain = url.host.slice(url.host.indexOf('.') + 1);
-  const label = page?.protocol === 'https:' && page.port === url.port ? labelBelow(page.host, domain) : undefined;
+  const config = { ingressDomain: url.host.slice(url.host.indexOf('.') + 1) };
+  const label = labelOfPage({ url, config }, URL.parse(origin));
   const site = routes.sites.get(label ?? '');
   // Another namespace may own a name that is only claimed.
   return site?.host && !site.isClaimed ? `https://${site.host}` : undefined;

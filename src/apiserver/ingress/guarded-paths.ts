@@ -2,9 +2,11 @@
  * Decides whether a host and path are protected, across all Ingresses and HTTPRoutes of a scope. The edge asks for each
  * request, and the warnings ask for each route.
  */
+
 import { isGeneratedHost } from '../../machinery/meta/ingress.ts';
 import { trimRight } from '../../util/go-strings.ts';
 import { spend } from '../../util/work-meter.ts';
+import type { Problem } from '../resources/pod-warnings.ts';
 import {
   examplePathOf,
   exampleValuesOf,
@@ -15,8 +17,10 @@ import {
   rankOf,
   type Values,
 } from './matching.ts';
+import { kindOfOwner, titleOf } from './owners.ts';
 import { literalStartOf, requiredStartOf } from './patterns.ts';
-import { type Plan, type Route, servicesBehind } from './plan.ts';
+import { type Plan, type Route, servicesBehind, shownRoute } from './plan.ts';
+import { SERVE_UNPROTECTED } from './protections.ts';
 import { RouteIndex } from './route-index.ts';
 import { mergeSlashes } from './target.ts';
 
@@ -68,7 +72,7 @@ const placeOf = (role: Route['role'], host: string, path: string): string =>
 export const wildcardsOf = (host: string): string[] =>
   [...host.matchAll(/\./g)].map(({ index }) => `*${host.slice(index)}`);
 
-const isOfIngress = ({ ingress }: Guard): boolean => !ingress.includes('/');
+const isOfIngress = ({ ingress }: Guard): boolean => kindOfOwner(ingress) === 'Ingress';
 
 /** `label`: the generated name of the guard's host, if it has one of its own. */
 export function addGuard({ byHost }: Guards, host: string, label: string | undefined, guard: Guard): void {
@@ -218,4 +222,15 @@ export function guardOf(
 export function guardOfRoute(guards: Guards, host: string, route: Route, isRefusal = false): Guard | undefined {
   const [path, values] = [examplePathOf(route, guards.regexHosts.has(route.host)), exampleValuesOf(route)];
   return guardOf(guards, [host], path || '/', route, () => values, isRefusal);
+}
+
+/** What the owner of a route is told about another's guard that closes it. */
+export function closedBy({ ingress, protection, isRefusal }: Guard, route: Route): Problem {
+  if (isRefusal) {
+    const message = `${shownRoute(route)} gets 500, because it is shared with the ${titleOf(ingress)}, whose ${protection}`;
+    return { reason: 'RuleClosed', message };
+  }
+  const cause = `${protection} of the ${titleOf(ingress)} also holds for ${shownRoute(route)}, but is not enforced`;
+  const outcome = `A public cluster does not serve it, unless that ${kindOfOwner(ingress)} has the annotation "${SERVE_UNPROTECTED}: true"`;
+  return { reason: 'ProtectionNotEnforced', message: `${cause}. ${outcome}` };
 }

@@ -24,7 +24,7 @@ interface Addressed {
 export const isTopLevel = (headers: ClientHeaders): boolean => headers.get('sec-fetch-dest') === 'document';
 
 /** The label of a page that the edge may have served. Another scheme or port is another server. */
-function labelOfPage({ url, config }: Addressed, page: URL | null): string | undefined {
+export function labelOfPage({ url, config }: Pick<Addressed, 'url' | 'config'>, page: URL | null): string | undefined {
   return page?.protocol === 'https:' && page.port === url.port
     ? labelBelow(page.host, config.ingressDomain)
     : undefined;

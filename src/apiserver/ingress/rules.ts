@@ -1,11 +1,13 @@
 /** Chooses the route of a request among the Ingresses and HTTPRoutes of a namespace. */
+
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { isGeneratedHost, ruleHostsOf, type ServedKind } from '../../machinery/meta/ingress.ts';
+import { isGeneratedHost, ruleHostsOf } from '../../machinery/meta/ingress.ts';
 import { spend } from '../../util/work-meter.ts';
 import { labelOf, servedLabelOf } from '../config/ingress-names.ts';
 import type { Merged, Served } from './canaries.ts';
 import { addGuards, emptyGuards, type Guards, guardOf, isOrphan, wildcardsOf } from './guarded-paths.ts';
 import { examplePathOf, meetsConditions, NO_VALUES, outranks, pathCaptures, rankOf, type Values } from './matching.ts';
+import { kindOfOwner } from './owners.ts';
 import { meterPatterns } from './patterns.ts';
 import type { Plan, Route } from './plan.ts';
 import { addRedirectHosts, type RedirectHosts } from './redirect-hosts.ts';
@@ -73,9 +75,6 @@ export const emptyRules = (): Rules => ({
   canaries: new Map(),
   redirectHosts: new Map(),
 });
-
-export const kindOfOwner = (owner: string): ServedKind =>
-  owner.includes('/') ? (owner.startsWith('gateway/') ? 'Gateway' : 'HTTPRoute') : 'Ingress';
 
 /** Rules without a host belong to their owner alone. No host has a space. */
 export const hostlessKey = (owner: string): string => ` ${owner}`;

@@ -4,7 +4,7 @@ import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
 import { newMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
 import { type Merged, mergeCanaries } from './canaries.ts';
-import { addGuards, emptyGuards, type Guards, guardOfRoute, isOrphan } from './guarded-paths.ts';
+import { addGuards, closedBy, emptyGuards, type Guards, guardOfRoute, isOrphan } from './guarded-paths.ts';
 import { meterPatterns, newPatternMeter } from './patterns.ts';
 import {
   bounded,
@@ -44,11 +44,7 @@ const within = <T>(work: () => T, meter = newMeter()): T | undefined =>
 function problemOf(guards: Guards, host: string, route: Route): Problem | [] {
   const what = shownRoute(route);
   const guard = guardOfRoute(guards, host, route);
-  if (guard !== undefined) {
-    const cause = `${guard.protection} of the Ingress "${guard.ingress}" also holds for ${what}, but is not enforced`;
-    const outcome = `A public cluster does not serve it, unless that Ingress has the annotation "${SERVE_UNPROTECTED}: true"`;
-    return { reason: 'ProtectionNotEnforced', message: `${cause}. ${outcome}` };
-  }
+  if (guard !== undefined) return closedBy(guard, route);
   if (!isOrphan(guards, route)) return [];
   const cause = `${what} belongs to a ${route.role}, and the Ingress whose protections it would get is not in this namespace`;
   const outcome = `Until it is, a public cluster does not serve it without the annotation "${SERVE_UNPROTECTED}: true"`;

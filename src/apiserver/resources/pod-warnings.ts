@@ -1,6 +1,8 @@
 /** What a simulated kubelet has found wrong with a pod. It is kept in the pod's conditions, because events expire. */
+
 import { at, condition, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import type { Problem } from '../../machinery/meta/problem.ts';
 import { nameOf } from './change.ts';
 import { controllerOf, isTerminal } from './controlled.ts';
 
@@ -17,10 +19,7 @@ export const WORKLOAD = 'gunwale.dev/workload';
 /** The reason with which an autoscaler is inactive only because its nodes are simulated. */
 export const NO_METRICS = 'SimulatedNodes';
 
-export interface Problem {
-  reason: string;
-  message: string;
-}
+export type { Problem };
 
 export const lineOf = ({ reason, message }: Problem): string => `${reason}: ${message}`;
 

@@ -1,6 +1,8 @@
 /** The Gateway API as the edge serves it, for the Worker, the CLI and the console. */
+
 import { at, objects, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import type { Problem } from './problem.ts';
 
 export const GATEWAY_GROUP = 'gateway.networking.k8s.io';
 export const GATEWAY_RESOURCES = ['gatewayclasses', 'gateways', 'httproutes', 'referencegrants'] as const;
@@ -18,11 +20,6 @@ export const HONORED = 'gunwale.dev/Honored';
 /** Takes `namespace` in its query, and gives a {@link RouteReport}. */
 export const ROUTE_REPORT_PATH = '/gunwale/ingress/routes';
 
-export interface RouteProblem {
-  reason: string;
-  message: string;
-}
-
 /** What the edge makes of one object. */
 export interface RouteEntry {
   /** An Ingress is listed only with the problems that HTTPRoutes cause for it. */
@@ -31,9 +28,9 @@ export interface RouteEntry {
   /** `host` is empty for a route without hostnames. `url` ends in a slash. */
   names: { host: string; url: string }[];
   /** All that is not honored. */
-  problems: RouteProblem[];
+  problems: Problem[];
   /** Why a backend that gets requests is invalid, or why no rule works. A missing Service or port is not among them. */
-  failures: RouteProblem[];
+  failures: Problem[];
   /** The Services that can get its requests. They may be missing. */
   backends: { namespace: string; name: string; port: number }[];
 }

@@ -1,13 +1,14 @@
 /** The problems that the objects of one table cause for each other, where an HTTPRoute is among them. */
+
 import { newMeter, type WorkMeter } from '../../../util/work-meter.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
-import { type Guard, guardOfRoute } from '../guarded-paths.ts';
+import { closedBy, type Guard, guardOfRoute } from '../guarded-paths.ts';
 import { examplePathOf, exampleValuesOf, outranks, rankOf } from '../matching.ts';
+import { kindOfOwner, titleOf } from '../owners.ts';
 import { meterPatterns } from '../patterns.ts';
 import { bounded, type Route, routesOf, shownRoute } from '../plan.ts';
-import { SERVE_UNPROTECTED } from '../protections.ts';
 import { leavesCluster } from '../redirect-hosts.ts';
-import { kindOfOwner, type Rules, routeFor, type Site } from '../rules.ts';
+import { type Rules, routeFor, type Site } from '../rules.ts';
 import type { Compiled } from '../table.ts';
 import { type Placement, redirectsInPlace } from './placement.ts';
 import { quoted } from './schemas.ts';
@@ -16,18 +17,6 @@ const NOT_COMPARED: Problem = {
   reason: 'MoreProblems',
   message: 'the namespace has too many rules to tell which of them take or close the requests of this one',
 };
-
-const titleOf = (owner: string): string => `${kindOfOwner(owner)} "${owner.slice(owner.indexOf('/') + 1)}"`;
-
-function closedBy({ ingress, protection, isRefusal }: Guard, route: Route): Problem {
-  if (isRefusal) {
-    const message = `${shownRoute(route)} gets 500, because it is shared with the ${titleOf(ingress)}, whose ${protection}`;
-    return { reason: 'RuleClosed', message };
-  }
-  const cause = `${protection} of the ${titleOf(ingress)} also holds for ${shownRoute(route)}, but is not enforced`;
-  const outcome = `A public cluster does not serve it, unless that ${kindOfOwner(ingress)} has the annotation "${SERVE_UNPROTECTED}: true"`;
-  return { reason: 'ProtectionNotEnforced', message: `${cause}. ${outcome}` };
-}
 
 function guardsOf(rules: Rules, site: Pick<Site, 'listener' | 'host'>, route: Route): Guard[] {
   const { guards } = site.listener ?? rules;

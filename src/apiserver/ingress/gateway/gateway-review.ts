@@ -7,6 +7,7 @@ import { dnsLabelErrors, dnsSubdomainErrors } from '../../../machinery/meta/name
 import { spend } from '../../../util/work-meter.ts';
 import { namedAs } from '../../admission/lookup.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
+import { ownerOf } from '../owners.ts';
 import { bounded } from '../plan.ts';
 import { decoded, type RecordReader } from '../route-records.ts';
 import { byNamespace } from '../services.ts';
@@ -14,7 +15,6 @@ import type { Compiled } from '../table.ts';
 import { readParents } from './attached.ts';
 import type { GatewaySpec, Listener } from './gateway-spec.ts';
 import type { GatewayKinds } from './kinds.ts';
-import { ownerOf } from './placement.ts';
 import { readGrants } from './references.ts';
 import { isProblem, type Name, type ReviewSource } from './review-source.ts';
 import { refusalProblem } from './route-plan.ts';

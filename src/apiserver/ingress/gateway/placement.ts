@@ -1,10 +1,12 @@
 /** Adds HTTPRoutes and Gateways to the routing table of a namespace. */
+
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { trimRight } from '../../../util/go-strings.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
 import { readAnnotations } from '../annotations.ts';
 import { addGuard, addGuardedServices, emptyGuards } from '../guarded-paths.ts';
+import { ownerOf } from '../owners.ts';
 import { MAX_RULES, protectionProblem, type Route, servicesBehind } from '../plan.ts';
 import { addRedirectHosts } from '../redirect-hosts.ts';
 import { addRoute, addSites, hostlessKey, type Rules, type Scope, type Site } from '../rules.ts';
@@ -45,9 +47,6 @@ interface Seat {
   listener: Listener;
   host: string;
 }
-
-/** No Ingress has a slash in its name, so no other owner has the same links or limits. */
-export const ownerOf = (kind: 'HTTPRoute' | 'Gateway', name: string): string => `${kind.toLowerCase()}/${name}`;
 
 export const idOf = ({ namespace, name }: Pick<Identity, 'namespace' | 'name'>): string => `${namespace}/${name}`;
 

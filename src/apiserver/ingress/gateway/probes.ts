@@ -1,13 +1,13 @@
 /** Chooses the visits that show whether the backends of an HTTPRoute respond. */
 import { spend } from '../../../util/work-meter.ts';
 import { exampleValuesOf } from '../matching.ts';
+import { ownerOf } from '../owners.ts';
 import type { Route } from '../plan.ts';
 import { isWithheldHeader } from '../pod-request.ts';
 import { type Example, leadsTo, MAX_PROBES, pathsToTry } from '../probes.ts';
 import type { NamespaceRoutes } from '../routes.ts';
 import { hostlessKey } from '../rules.ts';
 import { absoluteName, backendKey, relativeName } from '../services.ts';
-import { ownerOf } from './placement.ts';
 
 const ROUTE_STEPS = 50;
 
