@@ -64,13 +64,14 @@ async function check(name: string, flags: Flags): Promise<void> {
     // A credential that is not revoked expires.
     .finally(() => issued?.revoke().catch(() => {}));
   const { notReady, warnings, ingresses } = report;
-  const ready = notReady.length === 0;
+  const [ready, text] = [notReady.length === 0, formatReport(report)];
   if (flags.output) printAs(flags.output, flags.urls ? { warnings, ingresses } : { ready, ...report });
   else if (flags.urls) {
     process.stderr.write(formatReport({ ...report, ingresses: [] }));
     // A Gateway shares its names with its routes.
     process.stdout.write([...new Set(ingresses.map(({ url }) => `${url}\n`))].join(''));
-  } else process.stdout.write(formatReport(report));
+  } else if (text) process.stdout.write(text);
+  else if (!forbidden.note) say('No problems found, and nothing has a URL.');
   if (forbidden.note) say(forbidden.note);
   if (!ready && notReady.every(({ starting }) => starting))
     say(`Nothing has failed, but ${countOf(notReady, 'still starting')}. To wait longer, raise --timeout.`);

@@ -86,6 +86,14 @@ test('check does not call a Service missing that its user may not list', async (
   });
 });
 
+test('check says that it found nothing, unless it could not look everywhere', async () => {
+  expect(await run('shop', 'check shop', {})).toMatchObject({
+    stdout: '',
+    stderr: 'No problems found, and nothing has a URL.\n',
+  });
+  expect((await run('shop', 'check shop', { [LIST]: [403] })).stderr).toMatch(/^Not checked[^\n]*\n$/);
+});
+
 test.each([403, 404])('check does without Ingresses that give %i', async (status) => {
   expect(await run('shop', 'check shop', { [LIST]: [status] })).toMatchObject({ stdout: '', error: '' });
 });
