@@ -29,19 +29,22 @@ const MIN_SCAN = 500;
 
 const isDeclared = ({ key }: Requirement): boolean => !META_FIELDS.has(key);
 
+/** A watch that the index selects or narrows by a declared field is right only while the definition stays the same. */
+function confirmingIndex({ keyspace, tenant, policy }: RequestContext, resource: Resource): Keyspace {
+  const watch: Keyspace['watch'] = async (request, signal) => {
+    const stream = await keyspace.watch(request, signal);
+    return request.selector?.fields.some(isDeclared) ? whileUnchanged(stream, resource, { tenant, policy }) : stream;
+  };
+  return wrap(keyspace, { watch });
+}
+
 /** The context for a request that selects from a collection. */
 export function withCustomFields(ctx: RequestContext, resource: Resource): RequestContext {
   const { custom, fields } = resource;
   if (custom === undefined || fields.length === META_FIELDS.size) return ctx;
+  const keyspace = confirmingIndex(ctx, resource);
   const isIndexComplete = custom.generation === 1 && custom.schemas.size === 1;
-  const { keyspace } = ctx;
-  if (isIndexComplete) {
-    const watch: Keyspace['watch'] = async (request, signal) => {
-      const stream = await keyspace.watch(request, signal);
-      return request.selector?.fields.some(isDeclared) ? whileUnchanged(stream, resource, ctx) : stream;
-    };
-    return { ...ctx, keyspace: wrap(keyspace, { watch }) };
-  }
+  if (isIndexComplete) return { ...ctx, keyspace };
   const filterOf = (selector: Selector | undefined): FieldFilter | undefined =>
     selector?.fields.some(isDeclared) ? new FieldFilter(keyspace, resource, selector) : undefined;
   return {

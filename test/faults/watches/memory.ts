@@ -1,5 +1,6 @@
 /** The API in this process, over the layers that share lists and watches. It needs a global `IdentityTransformStream`. */
 import { setImmediate as turn } from 'node:timers/promises';
+import type { Outbound } from '../../../src/apiserver/outbound/index.ts';
 import { Feeds } from '../../../src/keyspace/layers/feeds.ts';
 import { ListMemory, SharedLists } from '../../../src/keyspace/layers/shared-lists.ts';
 import { SharedWatches } from '../../../src/keyspace/layers/shared-watches.ts';
@@ -41,6 +42,7 @@ function batching(stream: WatchStream): WatchStream {
 export async function sharingApp(
   namespaces: string[],
   settings: object = {},
+  outbound?: Outbound,
 ): Promise<TestApp & { loseStreams(suffix?: string): void; stallStreams(suffix: string): void }> {
   const keyspace = memoryKeyspace();
   const streams: { prefix: string; stream: WatchStream }[] = [];
@@ -64,7 +66,7 @@ export async function sharingApp(
   const lists = wrap(records, new SharedLists(records, new ListMemory(), { ...realTime, keep: () => undefined }));
   const watches = wrap(lists, new SharedWatches(records, lists, new Feeds(), { ...RUNTIME, sleep: pause }));
   const store = storeOf({ ...partsOf(keyspace), records: watches });
-  const app = await testApp(namespaces, undefined, settings, { keyspace: () => viewOf(store) });
+  const app = await testApp(namespaces, outbound, settings, { keyspace: () => viewOf(store) });
   const loseStreams = (suffix = ''): void => {
     for (const { prefix, stream } of streams) if (prefix.endsWith(suffix)) stream.close();
   };

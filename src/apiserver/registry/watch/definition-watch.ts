@@ -62,7 +62,7 @@ async function firstChange(stream: WatchStream, resource: Resource): Promise<num
 export function whileUnchanged(
   stream: WatchStream,
   resource: Resource,
-  { tenant, policy }: RequestContext,
+  { tenant, policy }: Pick<RequestContext, 'tenant' | 'policy'>,
 ): WatchStream {
   const { bare } = policy;
   const { generation, conversion } = resource.custom!;

@@ -123,9 +123,16 @@ export const guards: Guard[] = [
   {
     guard: 'a watch by a field confirms the definition that indexed its events',
     file: 'src/apiserver/registry/custom-fields.ts',
-    find: 'whileUnchanged(stream, resource, ctx)',
+    find: 'whileUnchanged(stream, resource, { tenant, policy })',
     replace: 'stream',
     test: `${TESTS} > ends a watch by a field before it sends what a changed definition has indexed`,
+  },
+  {
+    guard: 'a watch that the index only narrows confirms the definition too',
+    file: 'src/apiserver/registry/custom-fields.ts',
+    find: 'new FieldFilter(keyspace, resource, selector)',
+    replace: 'new FieldFilter(ctx.keyspace, resource, selector)',
+    test: `${TESTS} > ends a watch by a field before it sends what a new conversion webhook has indexed`,
   },
   {
     guard: 'a deletion does not prove that the definition is unchanged',

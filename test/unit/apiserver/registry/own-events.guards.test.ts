@@ -7,6 +7,7 @@ import { WebSocketTransport } from '../../../../src/apiserver/registry/watch/tra
 import { builtins } from '../../../../src/machinery/api/resource.ts';
 import { sharingApp } from '../../../faults/watches/memory.ts';
 import { decodeProtobufEvent } from '../../../faults/watches/protobuf.ts';
+import { BY_WEBHOOK, conversionWebhook } from './widgets.ts';
 
 vi.stubGlobal('IdentityTransformStream', TransformStream);
 
@@ -18,7 +19,8 @@ let app: Awaited<ReturnType<typeof sharingApp>>;
 let watches = new AbortController();
 
 beforeAll(async () => {
-  app = await sharingApp(['default']);
+  const swapped = conversionWebhook(({ spec, ...rest }) => ({ ...rest, spec: { node: spec.owner, owner: spec.node } }));
+  app = await sharingApp(['default'], {}, swapped);
 });
 
 afterEach(() => {
@@ -137,6 +139,23 @@ it('ends a watch by a field before it sends what a changed definition has indexe
   await change({ versions: [version('v1', ['node']), version('v2', [])] });
   // The index loses the node, because this version does not declare it.
   await write('PATCH', '/apis/overtaken.test/v2/widgets/a', { spec: { owner: 'bob' } });
+  expect([await on(), await off()]).toEqual([['the end'], ['the end']]);
+});
+
+it('ends a watch by a field before it sends what a new conversion webhook has indexed', async () => {
+  const { path, change } = await define('hooked.test', { a: { node: 'n1' }, b: { node: 'n1' } });
+  await change({ names: { shortNames: ['h'] } });
+  const [on, off] = [
+    await watch(path, { fieldSelector: 'spec.node=n1' }),
+    await watch(path, { fieldSelector: 'spec.node!=n1' }),
+  ];
+  await write('PATCH', `${path}/b`, { spec: { node: 'n2' } });
+  expect([await on(), await off()]).toEqual([['ADDED a', 'ADDED b', 'DELETED b'], ['ADDED b']]);
+  app.stallStreams('/widgets.hooked.test');
+  const versions = [false, true].map((storage, i) => ({ ...version(`v${i + 1}`, ['node']), storage }));
+  await change({ versions, conversion: BY_WEBHOOK });
+  // The index now has the owner as the node, while the node in v1 stays the same.
+  await write('PATCH', `${path}/a`, { spec: { owner: 'bob' } });
   expect([await on(), await off()]).toEqual([['the end'], ['the end']]);
 });
 

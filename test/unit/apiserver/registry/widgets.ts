@@ -26,19 +26,25 @@ export interface Widgets extends TestApp {
 
 export const widgetsPath = (version: string): string => `/apis/acme.io/${version}/widgets`;
 
-/** An app for one widget, named `a`. With `convert`, the definition has a webhook that applies it to each object. */
-export async function widgets(convert?: (object: Answer['body']) => object): Promise<Widgets> {
-  const webhook: Outbound = async ({ body }) => {
+export const BY_WEBHOOK = {
+  strategy: 'Webhook',
+  webhook: { conversionReviewVersions: ['v1'], clientConfig: { url: 'https://hook.test/convert' } },
+};
+
+/** `convert` gets each object with the desired `apiVersion`. */
+export const conversionWebhook =
+  (convert: (object: Answer['body']) => object): Outbound =>
+  async ({ body }) => {
     const { request, ...review } = JSON.parse(await new Response(body).text());
     const { uid, objects, desiredAPIVersion: apiVersion } = request;
-    const convertedObjects = objects.map((object: object) => convert!({ ...object, apiVersion }));
+    const convertedObjects = objects.map((object: object) => convert({ ...object, apiVersion }));
     return Response.json({ ...review, response: { uid, result: { status: 'Success' }, convertedObjects } });
   };
-  const app = await testApp([], webhook);
-  const conversion = convert && {
-    strategy: 'Webhook',
-    webhook: { conversionReviewVersions: ['v1'], clientConfig: { url: 'https://hook.test/convert' } },
-  };
+
+/** An app for one widget, named `a`. With `convert`, the definition has a webhook that applies it to each object. */
+export async function widgets(convert?: (object: Answer['body']) => object): Promise<Widgets> {
+  const app = await testApp([], convert && conversionWebhook(convert));
+  const conversion = convert && BY_WEBHOOK;
   const define = async (...all: object[]): Promise<void> => {
     const versions = all.map((one, i) => ({ ...one, storage: i === 0 }));
     const spec = { group: 'acme.io', scope: 'Cluster', names: { plural: 'widgets', kind: 'Widget' }, versions };
