@@ -191,7 +191,7 @@ function upgrade(
     const fields = head.fields.filter(({ name }) => !Object.hasOwn(headers, name));
     const exchange = pool.open(
       passedHead({ ...head, method, fields }, [...connection.clientFor(head), ...added]),
-      'streamed',
+      'upgrade',
       sink,
     );
     sink.exchange = exchange;

@@ -79,7 +79,7 @@ export class UpstreamRequest implements Exchange {
   }
 
   #stream(): void {
-    const exchange = this.#pool.open(this.#framed('transfer-encoding', 'chunked'), 'streamed', this.#sink);
+    const exchange = this.#pool.open(this.#framed('transfer-encoding', 'chunked'), 'body', this.#sink);
     this.#exchange = exchange;
     this.#upload = exchange.request.on('drain', () => this.#source.resume());
     this.#upload.write(this.#release());

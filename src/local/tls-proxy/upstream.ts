@@ -14,11 +14,6 @@ const LARGE_BYTES = 32 * 1024;
 const LONG = { fromBytes: 4 << 20, turnBytes: 256 << 10 };
 const API_PATH = /^(\/clusters\/[^/]+)?\/api/;
 const UNREACHABLE: Refusal = { status: 503, reason: 'ServiceUnavailable', message: 'the API server is not reachable' };
-const TOO_LARGE: Refusal = {
-  status: 413,
-  reason: 'RequestEntityTooLarge',
-  message: 'Request entity too large: limit is 3145728',
-};
 
 /** The HTTP client to workerd. */
 export class UpstreamPool {
@@ -37,7 +32,7 @@ export class UpstreamPool {
   send(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange {
     const asset = head.forApplication ? undefined : assetPathOf(head.method, head.path);
     if (asset !== undefined) return serveAsset(asset, head, sink);
-    const exchange = this.open(head, body.length > 0 ? 'whole' : 'none', sink);
+    const exchange = this.open(head, body.length > 0 ? 'body' : 'nothing', sink);
     exchange.request.end(body);
     return exchange;
   }
@@ -47,17 +42,15 @@ export class UpstreamPool {
    * closes one without notice when the Worker leaves a body unread.
    */
   open(
-    { method, path, fields, forApplication }: RequestHead,
-    body: 'none' | 'whole' | 'streamed',
+    { method, path, fields }: RequestHead,
+    follows: 'nothing' | 'body' | 'upgrade',
     sink: ResponseSink,
   ): HttpExchange {
-    const hasBody = body !== 'none';
     const headers = fields.flatMap(({ name, value }) => [name, value]);
-    const agent = hasBody ? this.#singleUse : this.#agent;
+    const agent = follows === 'nothing' ? this.#agent : this.#singleUse;
     const outgoing = request({ method, path, headers, agent, maxHeaderSize: MAX_HEADER_BYTES });
-    // The Worker may respond without reading the body. Only for a body that streams to the API does the front guess that response.
-    if (body === 'whole' || (body === 'streamed' && forApplication)) outgoing.once('socket', ignoreWriteErrors);
-    return new HttpExchange(outgoing, hasBody, sink, this);
+    if (follows === 'body') outgoing.once('socket', ignoreWriteErrors);
+    return new HttpExchange(outgoing, sink, this);
   }
 
   close(): void {
@@ -92,16 +85,13 @@ export class HttpExchange implements Exchange {
   /** At the pacer. */
   #queued = false;
 
-  constructor(outgoing: ClientRequest, hasBody: boolean, sink: ResponseSink, pool: UpstreamPool) {
+  constructor(outgoing: ClientRequest, sink: ResponseSink, pool: UpstreamPool) {
     this.request = outgoing;
     this.#sink = sink;
     outgoing.maxHeadersCount = 0;
     outgoing.on('response', (response) => this.#receive(response, pool));
     outgoing.on('error', ({ syscall }: NodeJS.ErrnoException) => {
-      if (this.#response !== undefined) return;
-      // workerd closes the connection after rejecting an oversized body, and a write that hits the close loses the response.
-      const rejected = hasBody && syscall === 'write' ? TOO_LARGE : undefined;
-      this.#detach()?.fail(syscall === 'connect' ? UNREACHABLE : rejected);
+      if (this.#response === undefined) this.#detach()?.fail(syscall === 'connect' ? UNREACHABLE : undefined);
     });
   }
 
