@@ -104,6 +104,7 @@ export class MemoryBudget {
   };
   /** Those that hold anything, least recently updated first. */
   readonly #caches = new Set<Cache>();
+  readonly #waitsEnd = new WeakMap<AbortSignal, number>();
   #reserved = 0;
   #cached = 0;
   #costly = 0;
@@ -131,7 +132,7 @@ export class MemoryBudget {
     const waiter = {
       bytes,
       share: MemoryShare.of(signal),
-      deadline: Date.now() + waitMs,
+      deadline: Math.min(Date.now() + waitMs, (signal && this.#waitsEnd.get(signal)) ?? Infinity),
       result: settledElsewhere<Reservation>(),
     };
     const leave = () => {
@@ -155,6 +156,12 @@ export class MemoryBudget {
       clearTimeout(timer);
       signal?.removeEventListener('abort', leave);
     }
+  }
+
+  /** Ends each wait with this signal at most `ms` from now, until the returned function is called. */
+  limitWaits(signal: AbortSignal, ms: number): () => void {
+    this.#waitsEnd.set(signal, Date.now() + ms);
+    return () => void this.#waitsEnd.delete(signal);
   }
 
   tryReserve(bytes: number, kind: WorkKind = 'request', signal?: AbortSignal): Reservation | undefined {

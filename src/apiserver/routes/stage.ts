@@ -2,7 +2,7 @@ import type { Context } from 'hono';
 import { wrap } from '../../keyspace/shared/view.ts';
 import { type Keyspace, OutcomeUnknownError, OverloadedError } from '../../protocol/storage/keyspace.ts';
 import { sleep as realSleep } from '../../util/delay.ts';
-import { MemoryExhaustedError } from '../../util/memory-budget.ts';
+import { isolateMemory, MemoryExhaustedError } from '../../util/memory-budget.ts';
 import { enabledPlugins } from '../admission/plugins.ts';
 import { type Filter, type FilterVariables, timed } from '../audit/filter.ts';
 import type { AuditRecord } from '../audit/index.ts';
@@ -22,6 +22,8 @@ import { serveNonResource } from './non-resource.ts';
 export type Env = { Variables: RequestVariables & FilterVariables };
 
 const OBJECT_VERBS: ReadonlySet<string> = new Set(['get', 'create', 'update', 'patch', 'delete']);
+/** A request may queue for memory during this share of its time. Clients retry the 429 that follows, but not a 504. */
+const QUEUE_SHARE = 3 / 4;
 
 export const dispatch: Filter<AppDeps> = (deps) => {
   const { deployment, management } = deps;
@@ -33,14 +35,21 @@ export const dispatch: Filter<AppDeps> = (deps) => {
     deployment === undefined ? serveOrdinary : (ctx) => management.serveSystem(ctx, deployment, serveOrdinary);
   return async (c) => {
     const ctx = contextOf(c, deps, plugins);
+    const liftLimit = limitQueueing(ctx);
     try {
       if (!ctx.info.isResourceRequest) return await serveNonResource(ctx, c.get('policy'), deps);
       return await confirmedBy(() => c.get('policy').confirmResponse(), serve(ctx));
     } finally {
+      liftLimit?.();
       releaseMemory(ctx.request);
     }
   };
 };
+
+const limitQueueing = ({ request, deadline, now }: RequestContext): (() => void) | undefined =>
+  deadline === undefined
+    ? undefined
+    : isolateMemory.limitWaits(request.signal, QUEUE_SHARE * (deadline - now().getTime()));
 
 const timedKeyspace = (keyspace: Keyspace, record: AuditRecord): Keyspace =>
   wrap(keyspace, {
