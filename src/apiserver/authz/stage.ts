@@ -70,6 +70,7 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
       issued: c.get('issued'),
       obtainedWith: c.get('obtainedWith'),
       keep,
+      now,
     };
     const keyspace = throughGate(c.get('keyspace'), c.req.raw);
     c.set('policy', await RequestPolicy.open(c.get('tenant'), keyspace, chain, options));

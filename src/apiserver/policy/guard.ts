@@ -29,7 +29,7 @@ import {
 } from './bundle.ts';
 import type { UnverifiedCredential } from './credential.ts';
 import { commitPolicyWrite, policyKeepsChanging } from './group-commit.ts';
-import type { IssuedCredential } from './issued-credentials.ts';
+import { type IssuedCredential, remainingMs } from './issued-credentials.ts';
 import { NearbyReads } from './nearby-reads.ts';
 
 /** How often a write is decided anew because the policy moved under it: writers of policy do that to each other. */
@@ -57,6 +57,8 @@ export interface GuardOptions {
   budget?: TokenBucket;
   credential?: UnverifiedCredential;
   issued?: IssuedCredential;
+  /** The clock by which `issued` expires. */
+  now?: () => Date;
   /** For a pod's token: the credential of the node that obtained it. It gives the request no rights. */
   obtainedWith?: IssuedCredential;
   /** The authorizers and the handler read with one quorum round. Only for a short request that writes nothing. */
@@ -124,7 +126,8 @@ export class RequestPolicy {
     this.nearbyReads = new NearbyReads(this.#records);
     const reads = this.nearbyReads.keyspace;
     this.keyspace = {
-      get: (keys, consistency) => this.#checked(reads.get(keys, consistency), consistency),
+      get: (keys, consistency) =>
+        this.#hasExpired ? Promise.reject(unauthorized()) : this.#checked(reads.get(keys, consistency), consistency),
       list: (request) => this.#checked(reads.list(request), request.consistency),
       propose: (batch, policyRevision) => this.#propose({ deadlines: this.#deadlines, ...batch }, policyRevision),
       watch: async (request, signal) => {
@@ -213,6 +216,12 @@ export class RequestPolicy {
 
   #requireIssued({ credentials }: PolicyBundle): void {
     if (this.issued && !this.#committed && !credentials.has(this.issued.id)) throw unauthorized();
+  }
+
+  /** A client can hold its body back until then. Lists do not ask, so that one that has begun runs to its end. */
+  get #hasExpired(): boolean {
+    const { issued, now } = this.#options;
+    return issued !== undefined && now !== undefined && !this.#committed && remainingMs(issued, now()) <= 0;
   }
 
   /** What the authorizers decide from, under `bundle`. */
@@ -380,6 +389,7 @@ export class RequestPolicy {
   }
 
   async #propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
+    if (this.#hasExpired) throw unauthorized();
     for (let attempt = 0; attempt < POLICY_ATTEMPTS; attempt++) {
       const added = [
         ...this.#causes,

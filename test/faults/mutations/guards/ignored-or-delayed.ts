@@ -2,6 +2,7 @@ import type { Guard } from '../guards.ts';
 
 const AGENTS = 'test/unit/management/nodes/agents.guards.test.ts';
 const HELD_BACK = `${AGENTS} > a node that holds its body back gets no certificates after its revocation or expiry`;
+const EXPIRY = 'test/unit/apiserver/policy/expiry.guards.test.ts';
 const ANNOTATIONS =
   "test/unit/apiserver/ingress/protections.guards.test.ts > other controllers' annotations are protections unless they are known to be harmless";
 
@@ -47,5 +48,19 @@ export const guards: Guard[] = [
     find: 'this.#nextAt -= this.#now - now',
     replace: 'this.#nextAt = Number.NEGATIVE_INFINITY',
     test: 'test/unit/apiserver/flowcontrol/limits.test.ts > request rate > neither adds nor forgives debt if the clock steps back 3000 ms',
+  },
+  {
+    guard: "a cluster's subresource checks its credential's expiry after the body has arrived",
+    file: 'src/apiserver/policy/guard.ts',
+    find: 'this.#hasExpired ?',
+    replace: 'false ?',
+    test: `${EXPIRY} > a cluster's subresource issues no credential after that of its request has expired`,
+  },
+  {
+    guard: "a write checks its credential's expiry after the body has arrived",
+    file: 'src/apiserver/policy/guard.ts',
+    find: 'if (this.#hasExpired)',
+    replace: 'if (false)',
+    test: `${EXPIRY} > no write begins after the credential of its request has expired`,
   },
 ];
