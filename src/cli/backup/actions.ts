@@ -8,6 +8,7 @@ import { unseal } from '../../management/backup/protocol.ts';
 import { shellWord } from '../../util/shell.ts';
 import { Client } from '../shared/client.ts';
 import { type ConfirmFlags, confirm } from '../shared/confirm.ts';
+import { fileVersion } from '../shared/keep-file.ts';
 import { type OutputFlags, printAs, printTable, say } from '../shared/output.ts';
 import { clusterUrl, findTarget } from '../shared/target.ts';
 import { destinationOf, replaceFile, saveSnapshot } from '../snapshot/save.ts';
@@ -15,7 +16,7 @@ import { openSnapshot } from '../snapshot/source.ts';
 import { BackupEncoder, BackupFile, isBackup, type Manifest } from './file.ts';
 import { CONFIG_FILE, prepareFolder, readFolderKeys } from './folder.ts';
 import { type BackupFlags, findRootKeys, type RootKeys } from './keys.ts';
-import { lossOf } from './overwrite.ts';
+import { keepExpired, type Loss, lossOf } from './overwrite.ts';
 import { deploymentInfo, type Outcome, restoreCluster, restoreDeployment, restoreSection } from './restore.ts';
 import { backupChunks, type Operator } from './save.ts';
 import { snapshotIn } from './section.ts';
@@ -78,9 +79,12 @@ export async function writeBackup(
   const { manifest } = encoder;
   // The earlier file may have the only copy of what is missing now.
   const suffix = (): string => (manifest.missing.length > 0 && existsSync(path) ? '.incomplete' : '');
+  const lossIn = (file: string): Promise<Loss> => lossOf(file, encoder, keys, operator);
   const keeps = async (existing: string): Promise<boolean> => {
-    const { warning, notice } = await lossOf(existing, encoder, keys, operator);
+    const examined = fileVersion(existing);
+    const { warning, notice } = await lossIn(existing);
     if (notice !== undefined) say(notice);
+    if (notice !== undefined && !flags.dryRun) await keepExpired(existing, examined, lossIn);
     await confirm([warning && `${warning} ${KEPT}`], flags);
     return warning !== undefined;
   };

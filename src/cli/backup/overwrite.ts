@@ -1,7 +1,7 @@
 /**
  * Decides whether a new backup may replace a file. It may only if each cluster in that file is known to be covered: either the
  * new backup holds the same cluster at the same or a later revision, or its TTL has ended and the server no longer has it.
- * In every other case the file is kept.
+ * In every other case the file is kept. The last file with an expired cluster stays too, until the next such file replaces it.
  */
 
 import { statSync } from 'node:fs';
@@ -9,6 +9,8 @@ import { CLUSTERS_PATH, type ClusterObject, firstUidOf } from '../../apiserver/t
 import { unseal } from '../../management/backup/protocol.ts';
 import { expiryOf } from '../../management/lifecycle/runs/expiry.ts';
 import { someNames } from '../../util/some-names.ts';
+import { fileVersion, keepFile, keepFileAs } from '../shared/keep-file.ts';
+import { say } from '../shared/output.ts';
 import { clusterObjects, summaryOf } from './contents.ts';
 import { type BackupEncoder, BackupFile, isBackup, type Manifest, type SectionSummary } from './file.ts';
 import type { RootKeys } from './keys.ts';
@@ -61,6 +63,26 @@ export async function lossOf(path: string, next: BackupEncoder, keys: RootKeys, 
       warning: `${path} may be another deployment's backup: it has another root key or format, or is damaged.`,
     };
   }
+}
+
+/**
+ * A restore from the file may begin at any moment, and a TTL may have been too short. One name bounds the space. `examined`
+ * is the file's version before it was compared: another save may have replaced it, and kept that version already.
+ */
+export async function keepExpired(
+  path: string,
+  examined: string | undefined,
+  lossIn: (path: string) => Promise<Loss>,
+): Promise<void> {
+  const spare = `${path}.expired`;
+  const { warning } = await lossIn(spare);
+  if (fileVersion(path) !== examined) return;
+  if (warning !== undefined) {
+    say(`Warning: ${warning}`);
+    keepFile(spare);
+  }
+  keepFileAs(path, spare);
+  say(`The earlier file stays as ${spare}, until a save drops another expired cluster.`);
 }
 
 async function compare(old: BackupFile, next: BackupEncoder, operator: Operator): Promise<Loss> {

@@ -1,4 +1,16 @@
-import { closeSync, constants, copyFileSync, fsyncSync, linkSync, openSync, statSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  constants,
+  copyFileSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
 import { isWindows } from '../../local/platform/system.mjs';
 import { say } from './output.ts';
 
@@ -20,6 +32,19 @@ export function keepFile(path: string): string {
     }
     say(`The earlier file is kept as ${kept}.`);
     return kept;
+  }
+}
+
+export const temporaryBeside = (path: string): string => join(dirname(path), `.gunwale-${randomUUID()}.partial`);
+
+/** As {@link keepFile}, but under a given name, whose file it replaces. */
+export function keepFileAs(path: string, name: string): void {
+  const temporary = temporaryBeside(name);
+  try {
+    linkOrCopy(path, temporary);
+    renameSync(temporary, name);
+  } finally {
+    rmSync(temporary, { force: true });
   }
 }
 

@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
@@ -8,7 +7,7 @@ import { UsageError } from '../../local/usage.ts';
 import { encrypted } from '../../management/snapshots/envelope.ts';
 import { initialReadState } from '../../management/snapshots/format.ts';
 import { type ConfirmFlags, confirm } from '../shared/confirm.ts';
-import { fileVersion, keepFile } from '../shared/keep-file.ts';
+import { fileVersion, keepFile, temporaryBeside } from '../shared/keep-file.ts';
 import { say } from '../shared/output.ts';
 import { foreignFile, headerOf, type Identity, identityIn, reasonToKeep } from './origin.ts';
 import {
@@ -93,7 +92,7 @@ export async function replaceFile(
   keeps: (existing: string) => boolean | Promise<boolean> = () => false,
 ): Promise<string> {
   const destination = destinationOf(path);
-  const temporary = join(dirname(destination), `.gunwale-${randomUUID()}.partial`);
+  const temporary = temporaryBeside(destination);
   const interrupt = (signal: NodeJS.Signals): void => {
     rmSync(temporary, { force: true });
     process.exit(128 + constants.signals[signal]);

@@ -54,14 +54,64 @@ describe('the earlier file is replaced', () => {
     ['if a token was rotated', () => Object.assign(dev.keys!, { adminToken: 'new' })],
     ['if a CA was rotated', () => Object.assign(dev.keys!, { ca: 'new' })],
     ['if the cluster was restored after its deletion', change({ uid: 'new', revision: 11 })],
-    ['if the cluster has expired and is gone', remove],
-    ['if the cluster has expired and its name is reused', recreate({})],
   ])('%s', async (_, act) => {
     act();
     await server.save(path);
     expect([readdirSync(folder), holders()]).toEqual([['file'], []]);
     expect(printed()).not.toContain('Warning');
     expect(statSync(path).mode & 0o777).toBe(0o600);
+  });
+});
+
+describe('the last file with an expired cluster', () => {
+  /** Saves a further cluster, and then saves without it. */
+  async function expireAnother(): Promise<string> {
+    server.clusters.next = mockCluster({ ttl: '1h' });
+    await server.save(path);
+    const last = readFileSync(path, 'utf8');
+    delete server.clusters.next;
+    await server.save(path);
+    return last;
+  }
+
+  it.each<[string, () => unknown]>([
+    ['is gone', remove],
+    ['has lost its name to another', recreate({})],
+  ])('outlasts later saves if the cluster %s', async (_, act) => {
+    act();
+    for (const _ of [1, 2]) await server.save(path);
+    expect([readdirSync(folder), holders()]).toEqual([['file', 'file.expired'], ['file.expired']]);
+    expect(printed()).toContain(`${path}.expired`);
+    expect(printed()).not.toContain('Warning');
+    expect(statSync(`${path}.expired`).mode & 0o777).toBe(0o600);
+  });
+
+  it("serves a restore that begins after the save's last request", async () => {
+    remove();
+    await server.save(path);
+    beginRestore();
+    await expect(server.save(path)).rejects.toThrow('its restore is unfinished');
+    expect(holders()).toEqual(['file.expired']);
+  });
+
+  it('gives way to the next such file', async () => {
+    remove();
+    await server.save(path);
+    earlier = await expireAnother();
+    expect([readdirSync(folder), holders()]).toEqual([['file', 'file.expired'], ['file.expired']]);
+  });
+
+  it('replaces no other file of its name', async () => {
+    writeFileSync(`${path}.expired`, 'notes');
+    remove();
+    await server.save(path);
+    expect([holders(), readFileSync(`${path}.expired.kept-1`, 'utf8')]).toEqual([['file.expired'], 'notes']);
+  });
+
+  it('stays as it is in a dry run', async () => {
+    remove();
+    await server.save(path, true);
+    expect([readdirSync(folder), holders()]).toEqual([['file'], ['file']]);
   });
 });
 

@@ -104,14 +104,15 @@ it.each([false, true])('keeps the last backup of a deleted cluster, once (name r
   expect([files(), read('.kept-1')]).toEqual([['file', 'file.kept-1'], last]);
 });
 
-it('keeps no file for a cluster whose TTL has ended', async () => {
+it('keeps the last file with a cluster whose TTL has ended under a name that is used again', async () => {
   const site = await Site.deploy();
   await site.create('preview', { ttl: '1h' });
   await save(site);
   await remove(site, 'preview');
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * 3_600_000 });
   await save(site);
-  expect([files(), printed]).toEqual([['file'], expect.stringContaining('cluster preview, whose TTL has ended')]);
+  expect(files()).toEqual(['file', 'file.expired']);
+  expect(printed).toContain('cluster preview, whose TTL has ended');
 });
 
 it('keeps an incomplete backup that has the only copy of a cluster', async () => {
