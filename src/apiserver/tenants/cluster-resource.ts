@@ -167,6 +167,8 @@ export interface ClusterStatus {
   shards?: ShardSpec[];
   /** By name, as `sizeBytes`. */
   shardSizes?: Record<string, number>;
+  /** The last time that a clone or a change of shards left out events, and why. */
+  eventsLeftOut?: { time: string; reason: string } | undefined;
   lastSnapshot?: { name: string; time: string; revision: number };
   /** The default of `spec.limits.snapshotStorage` does not count scheduled snapshots from before this time. */
   snapshotsCountedSince?: string;

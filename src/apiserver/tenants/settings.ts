@@ -23,7 +23,7 @@ import { frontProxyError } from '../config/authn/front-proxy.ts';
 import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
 import { keptProtections, type Protection } from '../config/protections.ts';
 import type { ApiSettings } from '../config/served-apis.ts';
-import type { ClusterSpec } from './cluster-resource.ts';
+import type { ClusterSpec, ClusterStatus } from './cluster-resource.ts';
 import type { EncryptionSettings } from './encryption/settings.ts';
 import { MAX_SETTINGS_BYTES } from './management.ts';
 import type { KeyPair, SigningKey } from './pki.ts';
@@ -78,6 +78,8 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   resharding?: { to?: ShardSpec[] | undefined } | undefined;
   /** Groups that are still to be purged. */
   retiredShards?: ShardSpec[] | undefined;
+  /** Stored before the copy ends, so that an interrupted run still reports it. */
+  eventsLeftOut?: ClusterStatus['eventsLeftOut'];
   /** What the operator set: top-level fields of {@link Config}, before defaults. */
   settings: Record<string, unknown>;
   /** A clone's settings from its source; a top-level field of `settings` replaces the one here. */

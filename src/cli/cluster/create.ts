@@ -22,6 +22,7 @@ import { checkedWrite } from '../shared/version-check.ts';
 import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
 import type { KeyFlags } from '../snapshot/source.ts';
 import { deleteCluster } from './delete.ts';
+import { warnOfEvents } from './events-left-out.ts';
 import { interruptibly } from './interrupt.ts';
 import { addAdminContext } from './kubeconfig.ts';
 import { explainUnknownProtection, patchSpec, unprotected } from './protection.ts';
@@ -130,6 +131,7 @@ async function report(system: Client, cluster: ClusterObject, flags: CreateFlags
   const { name } = cluster.metadata;
   const target = (['kubeconfig', 'data'] as const).map((flag) => flags[flag] && ` --${flag} ${shellWord(flags[flag])}`);
   const command = `gunwale cluster kubeconfig ${name}${target.join('')}`;
+  warnOfEvents(cluster);
   if (flags.output) printAs(flags.output, cluster);
   else if (flags.dryRun)
     process.stdout.write(`Dry run: cluster ${name} can be created with Kubernetes ${cluster.spec.version}.\n`);

@@ -24,6 +24,7 @@ import type { Client } from '../shared/client.ts';
 import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
 import { type OutputFormat, outputOption, printAs, printTable } from '../shared/output.ts';
 import { clusterUrl, type TargetFlags } from '../shared/target.ts';
+import { eventsLeftOut } from './events-left-out.ts';
 
 type ShowFlags = TargetFlags & { output?: OutputFormat; selector?: string };
 type Fields = Record<string, (cluster: ClusterObject) => string | undefined>;
@@ -55,6 +56,7 @@ const DETAILS: Fields = {
   Workloads: failingOf,
   Jurisdiction: ({ spec }) => spec.jurisdiction,
   Shards: ({ status }) => status?.shards?.map(({ name }) => name).join(),
+  Events: eventsLeftOut,
   Nodes: ({ spec, status }) =>
     spec.nodes ? `${spec.nodes}${status?.nodeHost ? ` on host ${status.nodeHost.name}` : ''}` : undefined,
   'Cloned from': ({ spec }) => spec.from,

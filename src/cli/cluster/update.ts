@@ -11,6 +11,7 @@ import { type OutputFormat, outputOption, printAs } from '../shared/output.ts';
 import { retry } from '../shared/retry.ts';
 import { findTarget, type TargetFlags } from '../shared/target.ts';
 import { checkedWrite } from '../shared/version-check.ts';
+import { warnOfEvents } from './events-left-out.ts';
 import { interruptibly } from './interrupt.ts';
 import { explainUnknownProtection } from './protection.ts';
 import { declareRemovalFlags, declareSpecFlags, type SpecChange } from './spec-flags.ts';
@@ -50,6 +51,7 @@ export function declareUpdate(parent: Command): void {
     const cluster = waits
       ? await interruptibly(`Cluster ${name} is still being updated.`, () => wait(system, after, flags))
       : after;
+    warnOfEvents(cluster, before);
     const { localData } = findTarget(flags);
     if (name === 'default' && localData !== undefined && !flags.dryRun)
       updateRecord(localData, { kubernetesVersion: versionOf(cluster) });

@@ -7,7 +7,7 @@ import { JURISDICTIONS, LOCATIONS } from '../../protocol/groups/placement.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 11;
+export const DEFINITION_VERSION = 12;
 
 type Field = (description: string, more?: JsonObject) => JsonObject;
 
@@ -177,6 +177,10 @@ const status = object('The observed state. Reading it does not wake the cluster.
   }),
   shardSizes: field('object')('As sizeBytes, for each of those groups.', {
     additionalProperties: { type: 'integer', format: 'int64' },
+  }),
+  eventsLeftOut: object('The last clone or change of shards that left out events.', {
+    time: time('When it did.'),
+    reason: string('Why they were left out.'),
   }),
   encryption: object('Encryption of Secrets at rest.', {
     keyVersion: integer('The latest data key that all Secrets were encrypted with. 0 if the cluster is not encrypted.'),

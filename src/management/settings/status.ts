@@ -51,15 +51,15 @@ function redact(value: JsonValue, shown: JsonValue | undefined): JsonValue {
 export function shardsStatus(
   { source }: Pick<Tenant, 'source'>,
   stored: StoredSettings | undefined,
-): Pick<ClusterStatus, 'shards'> {
+): Pick<ClusterStatus, 'shards' | 'eventsLeftOut'> {
   const shards = shardsOf(source, stored);
-  return { shards: shards.length > 0 ? [...shards] : undefined };
+  return { shards: shards.length > 0 ? [...shards] : undefined, eventsLeftOut: stored?.eventsLeftOut };
 }
 
 export function settingsStatus(
   { ref, source }: Tenant,
   stored: StoredSettings | undefined,
-): Pick<ClusterStatus, 'settings' | 'protections' | 'shards'> {
+): Pick<ClusterStatus, 'settings' | 'protections' | 'shards' | 'eventsLeftOut'> {
   const {
     flags: _flags,
     kubernetesVersion: _version,

@@ -47,6 +47,9 @@ export const ifGivenUp =
 /** Each decision takes two timeouts, so it stands for the rest of its job. */
 const givenUp = new WeakMap<ShardOwner, Set<string>>();
 
+export const wasGivenUp = (job: ShardOwner, spec: ShardSpec | undefined): boolean =>
+  spec !== undefined && givenUp.get(job)?.has(spec.name) === true;
+
 /** Undefined if the shard is given up, now or earlier in the same job. Without a `spec`, the work is in `main`. */
 export async function unlessGivenUp<T>(
   job: ShardOwner,

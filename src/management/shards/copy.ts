@@ -19,10 +19,11 @@ import {
 } from '../../protocol/storage/keyspace.ts';
 import type { Steps } from '../../util/steps.ts';
 import type { Entry } from '../snapshots/entries.ts';
+import type { EventLoss } from '../snapshots/events-left-out.ts';
 import { revisionAt } from '../snapshots/reader.ts';
 import { addObject, type CopySize, eventsFit, fitsQuota, storedBytes } from '../snapshots/storage-limit.ts';
 import { clearPrefix, commitTo, operationsOf, writeEntries } from '../snapshots/writer.ts';
-import { type ShardOwner, unlessGivenUp } from './availability.ts';
+import { type ShardOwner, unlessGivenUp, wasGivenUp } from './availability.ts';
 import { currentRef, homeOf } from './shard-map.ts';
 
 export const POSITION_KEY = '/gunwale/resharding';
@@ -103,8 +104,12 @@ export async function closeShard(source: Tenant, prefix: string): Promise<Revisi
   throw new Error("the cluster's policy keeps changing");
 }
 
-/** Continues from the stored position. Every new resourceVersion exceeds every old one. */
-export async function* copyResources(job: Resharding, change: MapChange, eventsHaveRoom?: boolean): Steps<void> {
+/** Continues from the stored position. Every new resourceVersion exceeds every old one. Returns why events are missing. */
+export async function* copyResources(
+  job: Resharding,
+  change: MapChange,
+  eventsHaveRoom?: boolean,
+): Steps<EventLoss | undefined> {
   const { deployment, tenant } = job;
   const config = await tenant.config();
   const stored = (await readJson<Position>(tenant.keyspace(), POSITION_KEY))?.value;
@@ -135,6 +140,9 @@ export async function* copyResources(job: Resharding, change: MapChange, eventsH
       await save();
     }
   }
+  if (!movedResources(change).includes('events')) return undefined;
+  if (wasGivenUp(job, homeOf(change.from, 'events'))) return 'shard';
+  return dropsEvents ? 'limit' : undefined;
 }
 
 /** Storage does not tell when an event expires, so its lifetime counts from the last time that the event itself records. */

@@ -12,6 +12,7 @@ import { isShardedBy, prefixesOf, type ShardSpec } from '../../keyspace/shared/s
 import { beginEpoch } from '../../protocol/storage/epoch.ts';
 import { type Operation, REGISTRY_PREFIX } from '../../protocol/storage/keyspace.ts';
 import type { Steps } from '../../util/steps.ts';
+import { withEventLoss } from '../snapshots/events-left-out.ts';
 import { clearPrefix, commitTo } from '../snapshots/writer.ts';
 import { givenUpAmong, unlessGivenUp, withoutAbandoned } from './availability.ts';
 import { checkRoom, closeShard, copyResources, POSITION_KEY, type Resharding } from './copy.ts';
@@ -100,13 +101,12 @@ async function* copy(
   if (JSON.stringify(to) !== JSON.stringify(planned))
     await change(job, read, (current) => ({ ...current, resharding: { to } }));
   await stop?.();
-  yield* copyResources(job, { from, to }, eventsHaveRoom);
+  const loss = yield* copyResources(job, { from, to }, eventsHaveRoom);
   for (const spec of without(from, to))
     await unlessGivenUp(job, spec, () => collectWork(tenant.withShards([spec]).view(), spec.name));
-  await change(job, read, (current) => ({ ...withMap(tenant, current, to), resharding: {} }), [
-    FORGET_POSITION,
-    beginEpoch(Date.now()),
-  ]);
+  const switched = (current: StoredSettings): StoredSettings =>
+    withEventLoss({ ...withMap(tenant, current, to), resharding: {} }, loss, job.deployment.now());
+  await change(job, read, switched, [FORGET_POSITION, beginEpoch(Date.now())]);
 }
 
 async function createGroup(

@@ -29,6 +29,7 @@ import { addFinding, messagesOf, noFindings } from '../versions/check.ts';
 import { adaptedEntries, entryBlocker } from '../versions/copies.ts';
 import { forContainerNodes, withoutSurplusNodes } from './container-nodes.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
+import { type EventLoss, withEventLoss } from './events-left-out.ts';
 import { type Job, runOperationJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
 import { countNode, emptyCensus, type NodeCensus, withoutRealNodes } from './real-nodes.ts';
@@ -108,12 +109,15 @@ async function* copy({ deployment, cluster }: ManagedCluster, target: Tenant, so
   const inherited = await inheritedSettings(source);
   await target.updateSettings((current) => {
     const settings = withInherited(inherited, current.settings, releaseOf(current));
-    return withProtections({ ...current, inherited, settings }, passedProtections(reader.config), cluster);
+    const fresh = { ...current, inherited, settings, eventsLeftOut: undefined };
+    return withProtections(fresh, passedProtections(reader.config), cluster);
   });
   const config = await target.config();
   try {
     const replacesNodes = config.simulatedNodes > 0 && cluster.metadata.annotations?.[KEEP_NODES_ANNOTATION] !== 'true';
-    yield* copyObjects(reader, target, config, commit, replacesNodes ? yield* censusOf(source, config) : undefined);
+    const census = replacesNodes ? yield* censusOf(source, config) : undefined;
+    const loss = yield* copyObjects(reader, target, config, commit, census);
+    if (loss !== undefined) await target.updateSettings((current) => withEventLoss(current, loss, deployment.now()));
   } finally {
     await reader.close();
   }
@@ -139,7 +143,7 @@ async function* copyObjects(
   config: Config,
   commit: Commit,
   census: NodeCensus | undefined,
-): AsyncGenerator<void, void> {
+): AsyncGenerator<void, EventLoss | undefined> {
   const size: CopySize = { bytes: 0 };
   let [limits, keepsEvents] = [config, true];
   const admit = (entry: Entry, operations: Operation[]): boolean => {
@@ -174,7 +178,8 @@ async function* copyObjects(
       `the source's objects do not fit the storage limit of ${formatBytes(limits.storageQuotaBytes)}: raise spec.limits.storage, or delete this cluster`,
     );
   }
-  if (blockers.count === 0) return;
+  if (blockers.count === 0 && !keepsEvents) return 'limit';
+  if (blockers.count === 0) return reader.omitted.has('events') ? 'shard' : undefined;
   yield* clearObjects(target.view(), commit);
   throw new PermanentError(
     `the source's objects do not fit Kubernetes ${config.kubernetesVersion}; change spec.version, or delete this cluster: ${messagesOf(blockers).join('; ')}`,

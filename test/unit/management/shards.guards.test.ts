@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { LOST_REPLICAS_ANNOTATION } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { startRun } from '../../../src/management/lifecycle/runs/supersession.ts';
+import { shardsStatus } from '../../../src/management/settings/status.ts';
 import { ifGivenUp } from '../../../src/management/shards/availability.ts';
 import { closeShard } from '../../../src/management/shards/copy.ts';
 import { nextShard, purgeAllShards } from '../../../src/management/shards/groups.ts';
@@ -51,6 +52,9 @@ async function layout(): Promise<Record<string, string>> {
   });
   return Object.fromEntries(await Promise.all(entries));
 }
+
+const eventLoss = async (): Promise<string | undefined> =>
+  shardsStatus(cluster.tenant, await cluster.tenant.settings()).eventsLeftOut?.reason;
 
 function fail(...shards: string[]): void {
   storage.intercept = (name) => shards.some((each) => name === uid + each) && Promise.reject(DOWN);
@@ -133,8 +137,17 @@ it('leases that do not fit prevent a change, and events that do not fit are left
   const stop = vi.fn(async () => undefined);
   await expect(shard([], stop)).rejects.toThrow('the leases do not fit');
   expect(stop).not.toHaveBeenCalled();
+  expect(await eventLoss()).toBeUndefined();
   await shard(['leases']);
   expect(await layout()).toMatchObject({ main: '', leases: 'a,b,c,d' });
+  expect(await eventLoss()).toContain('storage limit');
+});
+
+it('the events of a shard that is given up are reported as left out', async () => {
+  await shard(['events']);
+  fail('/events');
+  await shard([]);
+  expect(await eventLoss()).toContain('does not respond');
 });
 
 it('a shard is given up only if it alone keeps failing, and holds only events or was abandoned', async () => {

@@ -95,6 +95,20 @@ export const guards: Guard[] = [
     test: `${SHARDS} > leases that do not fit prevent a change, and events that do not fit are left out`,
   },
   {
+    guard: 'a change of shards reports events that do not fit',
+    file: 'src/management/shards/copy.ts',
+    find: "return dropsEvents ? 'limit' : undefined;",
+    replace: 'return undefined;',
+    test: `${SHARDS} > leases that do not fit prevent a change, and events that do not fit are left out`,
+  },
+  {
+    guard: 'a change of shards reports the events of a shard that it gives up',
+    file: 'src/management/shards/copy.ts',
+    find: "wasGivenUp(job, homeOf(change.from, 'events'))",
+    replace: 'false',
+    test: `${SHARDS} > the events of a shard that is given up are reported as left out`,
+  },
+  {
     guard: 'one failure does not give a shard up',
     file: 'src/management/shards/availability.ts',
     find: '? await faultOf(owner, spec) :',

@@ -495,6 +495,13 @@ export const guards: Guard[] = [
     test: `${CLONE} > keeps nothing of a copy that exceeds the storage limit`,
   },
   {
+    guard: 'a clone reports the events that it leaves out',
+    file: 'src/management/snapshots/clone.ts',
+    find: 'if (loss !== undefined) await',
+    replace: 'if (false) await',
+    test: `${CLONE} > leaves out events that do not fit, as a restore does`,
+  },
+  {
     guard: "a clone's events fit its storage limit",
     file: 'src/management/snapshots/clone.ts',
     find: 'if (keepsEvents && !eventsFit(size, limits)) {',

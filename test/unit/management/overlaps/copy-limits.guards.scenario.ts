@@ -32,6 +32,7 @@ test('a cluster whose shards are each within the limit accepts its own snapshot,
   await a.create('b', { from: 'a', shards, limits });
   expect([await a.converge(), await counts(a), await counts(a, 'b')]).toEqual(['', [13, 13, 13], [13, 13, 13]]);
   expect((await a.m.call('GET', path)).body).not.toHaveProperty('message');
+  for (const name of ['a', 'b']) expect((await a.m.get(name)).status).not.toHaveProperty('eventsLeftOut');
 });
 
 test('a restore, a clone and a change of shards leave out events that do not fit beside the other objects', async () => {
@@ -47,6 +48,11 @@ test('a restore, a clone and a change of shards leave out events that do not fit
   await a.m.update('a', { suspended: true, shards: [] });
   await a.m.update('a', { suspended: false });
   for (const name of ['restored', 'cloned', 'a']) expect(await counts(a, name), name).toEqual([13, 0, 0]);
+  for (const name of ['cloned', 'a'])
+    expect((await a.m.get(name)).status.eventsLeftOut, name).toEqual({
+      time: expect.stringMatching(/Z$/),
+      reason: 'they do not fit the storage limit',
+    });
 });
 
 test('leases that do not fit prevent the change before it stops the cluster', async () => {

@@ -2,7 +2,10 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { SIMULATED_DRIVER } from '../../../../src/apiserver/resources/workload-triggers/volumes.ts';
 import { PROVISIONED_BY } from '../../../../src/machinery/meta/volumes.ts';
 import { Run } from '../../../../src/management/run.ts';
+import { reshard } from '../../../../src/management/shards/reshard.ts';
 import { inheritedSettings } from '../../../../src/management/snapshots/clone.ts';
+import { UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
+import { allSteps } from '../../../../src/util/steps.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { cloneStep, hold, runStep, type TestCluster } from '../../../support/snapshots.ts';
 import { useTinyPages } from '../../../support/tiny-pages.ts';
@@ -26,6 +29,7 @@ afterEach(() => {
 });
 
 const copy = (): Promise<unknown> => runStep(() => cloneStep(clone, source.tenant));
+const eventLoss = async (): Promise<string | undefined> => (await clone.tenant.settings())?.eventsLeftOut?.reason;
 const copied = async (): Promise<string> => Object.values(await clone.records()).join();
 
 it('inherits no credential, no trust in a proxy, and no public Ingress', async () => {
@@ -86,11 +90,23 @@ it('leaves out events that do not fit, as a restore does', async () => {
   await store(source, ...[...'xyz'].map((name) => entry(`v1/events/${name}`, { message: 'a'.repeat(4_000) })));
   await limitStorage(clone, 8_000);
   await copy();
-  expect(await namesIn(clone)).toEqual(['a']);
+  expect([await namesIn(clone), await eventLoss()]).toEqual([['a'], expect.stringContaining('storage limit')]);
   const { id } = await clone.call('POST');
   await clone.call('PUT', `id=${id}&part=0`, await source.save());
   await clone.reconcile();
   expect(await namesIn(clone)).toEqual(['a']);
+});
+
+it("reports the events of a source's shard that does not respond, unless a later attempt has them", async () => {
+  vi.spyOn(console, 'error').mockReturnValue();
+  await allSteps(reshard(source, ['events']));
+  storage.intercept = (uid) =>
+    uid === `${source.tenant.ref.uid}/events` && Promise.reject(new UnavailableError('down'));
+  await copy();
+  expect(await eventLoss()).toContain('does not respond');
+  storage.intercept = undefined;
+  await copy();
+  expect(await eventLoss()).toBeUndefined();
 });
 
 it('keeps nothing of a copy with an object that does not fit the version', async () => {
