@@ -38,9 +38,17 @@ export function withWaitFlags(command: Command): Command {
   return withTimeoutFlag(command.option('--no-wait', 'return once the request is accepted'), 'how long to wait');
 }
 
-/** Resolves when the cluster is ready and its spec is in force. */
+/** The status as of the spec that the controller last reported on, if that is the spec of `since` or a later one. */
+function asReported(state: ClusterObject, since: ClusterObject): ClusterObject {
+  const generation = conditionOf(state, 'Reconciled')?.observedGeneration ?? 0;
+  return generation >= (since.metadata.generation ?? Infinity)
+    ? { ...state, metadata: { ...state.metadata, generation } }
+    : state;
+}
+
+/** Resolves when the cluster is ready and this spec or a later one is in force, even if the spec keeps changing. */
 export function untilSettled(system: Client, cluster: ClusterObject, options: WaitOptions): Promise<ClusterObject> {
-  return untilReached(system, cluster, (state) => isSettled(state) || isPaused(state), options);
+  return untilReached(system, cluster, (state) => isSettled(asReported(state, cluster)) || isPaused(state), options);
 }
 
 /** The reasons of the condition `NodesReady` that waiting does not cure. */

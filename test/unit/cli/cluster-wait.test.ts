@@ -55,6 +55,15 @@ test('one list and one watch see past an outdated status and a passing failure',
   expect(await untilSettled(system, working, PATIENT)).toEqual(done);
 });
 
+test('the wait ends once its spec is in force, although the spec has changed again', async () => {
+  const [behind, applied] = [1, 2].map((observed) => {
+    const state = cluster('Reconciled', observed);
+    return { ...state, metadata: { ...state.metadata, generation: observed + 2 } };
+  });
+  const system = await serve(list(behind!), events('MODIFIED', applied!), error(403));
+  expect(await untilSettled(system, working, { timeout: 20 })).toEqual(applied);
+});
+
 test('the wait survives a 503, a broken watch and an expired one', async () => {
   const system = await serve(error(503), list(working), broken, list(working), events('ERROR', {}), list(done));
   expect(await untilSettled(system, working, PATIENT)).toEqual(done);
