@@ -1,6 +1,7 @@
 /** The CustomResourceDefinition of `Cluster`. Rules that a schema cannot express are in `guards/validation.ts`. */
 
 import { SECRET_FORMATS, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
+import { WORKLOADS_FAILING } from '../../apiserver/tenants/conditions.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { MAX_CONTAINER_NODES } from '../../machinery/meta/container-nodes.ts';
 import { JURISDICTIONS, LOCATIONS } from '../../protocol/groups/placement.ts';
@@ -205,6 +206,8 @@ const additionalPrinterColumns: JsonObject[] = [
   { name: 'Replicas', type: 'integer', jsonPath: '.status.placement.replicas', priority: 1 },
   { name: 'URL', type: 'string', jsonPath: '.status.url', priority: 1 },
   { name: 'Message', type: 'string', jsonPath: '.status.conditions[?(@.type=="Reconciled")].message', priority: 1 },
+  // Last, so that the earlier columns keep their positions in both tables.
+  { name: 'Failing', type: 'string', jsonPath: `.status.conditions[?(@.type=="${WORKLOADS_FAILING}")].status` },
 ];
 
 const openAPIV3Schema = object('A Kubernetes control plane on this deployment. Deleting it erases all of its data.', {

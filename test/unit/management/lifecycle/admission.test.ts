@@ -1,5 +1,6 @@
 import { beforeAll, expect, test } from 'vitest';
 import { CLUSTER_FINALIZER } from '../../../../src/apiserver/tenants/cluster-resource.ts';
+import { updateStatus } from '../../../../src/management/lifecycle/status.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';
 
 const DEFINITIONS = '/clusters/system/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -114,4 +115,14 @@ test.each([
 ])('%s %s is forbidden even for the operator', async (method, path) => {
   const body = method === 'PATCH' ? { spec: { names: { shortNames: ['c'] } } } : undefined;
   expect((await m.call(method, path, body)).status).toBe(403);
+});
+
+test('the table shows failing workloads after its released columns', async () => {
+  const failing = { type: 'WorkloadsFailing', status: 'True', reason: 'Failing', message: '1 workload' } as const;
+  await updateStatus(m.deployment, await m.get('live'), {}, [failing]);
+  const accept = 'application/json;as=Table;v=v1;g=meta.k8s.io';
+  const { body } = await m.call('GET', `${CLUSTERS}/live`, undefined, undefined, { accept });
+  const names = body.columnDefinitions.map(({ name }: { name: string }) => name);
+  expect(names.join(' ')).toBe('Name Ready Age Expires Size Locations Version Replicas URL Message Failing');
+  expect(body.rows[0].cells.at(-1)).toBe('True');
 });
