@@ -92,12 +92,13 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
     throw new UsageError(
       `These clusters have deletion protection: ${oneLine(protectedNames.join(', '))}. Run "gunwale cluster update NAME --no-deletion-protection" for each, or pass --force, which also ignores other Workers that depend on this one. Nothing was changed.`,
     );
+  if (worker.dependants?.length && !flags.force) {
+    const obstacle = 'Other Workers depend on this one: remove their bindings, or pass --force.';
+    if (!flags.dryRun) throw new UsageError(`${obstacle} Nothing was changed.`);
+    say(`Warning: without --dry-run, this command would refuse. ${obstacle}`);
+  }
   if (flags.dryRun) return void print('Dry run: nothing was deleted or saved.\n');
 
-  if (worker.dependants?.length && !flags.force)
-    throw new UsageError(
-      'Other Workers depend on this one: remove their bindings, or pass --force. Nothing was changed.',
-    );
   // Otherwise a script that runs in the wrong folder would delete whichever deployment has the default name.
   if (flags.yes && !(flags.name ?? record.name) && !hasKey && 'reason' in access)
     throw new UsageError(

@@ -189,6 +189,8 @@ describe('destroy', () => {
 
   test('needs --force if other Workers depend on it', async () => {
     account.dependants = ['portal'];
+    await run({ dryRun: true });
+    expect(printed).toContain('this command would refuse. Other Workers depend on this one');
     await expectRefusal('Other Workers depend on this one');
     await expectDeletion({ force: true });
   });
