@@ -1,6 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { type ClusterObject, kubeconfigSecretOf } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Revocation } from '../../apiserver/tenants/credentials.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { Client } from '../shared/client.ts';
 import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
 import { say } from '../shared/output.ts';
 import type { TargetFlags } from '../shared/target.ts';
@@ -30,12 +32,24 @@ export function declareRevoke(parent: Command): void {
     .action(revoke);
 }
 
+/** The controller replaces a revoked token there. The permission to revoke does not imply that to read the Cluster. */
+async function warnOfSecret(system: Client, name: string): Promise<void> {
+  const cluster = await system.json<ClusterObject>('GET', clusterPath(name)).catch(() => undefined);
+  const secret = cluster && kubeconfigSecretOf(cluster);
+  if (secret !== undefined)
+    say(
+      `Warning: whoever may read the Secret ${secret.namespace}/${secret.name} in cluster system keeps access, because its token is renewed. To end that, run "gunwale cluster update ${name} --no-kubeconfig-secret".`,
+    );
+}
+
 async function revoke(name: string, flags: Flags): Promise<void> {
   const [selector, other] = (['user', 'id', 'all'] as const).filter((flag) => flags[flag] !== undefined);
   if (selector === undefined || other !== undefined) throw new UsageError('Pass one of --user, --id and --all.');
   const value = String(flags[selector]);
   const path = `${clusterPath(name, 'credentials')}?${new URLSearchParams({ [selector]: value })}`;
-  const { items, unconfirmedReplicas, nodeCredentials } = await systemClient(flags).json<Revocation>('DELETE', path);
+  const system = systemClient(flags);
+  const { items, unconfirmedReplicas, nodeCredentials } = await system.json<Revocation>('DELETE', path);
+  if (name !== 'system') await warnOfSecret(system, name);
   if (items.length === 0 && !nodeCredentials && !flags.all)
     throw new UsageError(`Cluster ${name} has no valid credential with ${selector} ${JSON.stringify(value)}.`);
   say(`Revoked ${items.length} credential${items.length === 1 ? '' : 's'} of cluster ${name}.`);

@@ -6,6 +6,7 @@ import { Command } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
 import { declareCreate } from '../../../src/cli/cluster/create.ts';
+import { declareRevoke } from '../../../src/cli/cluster/revoke.ts';
 import { declareGet } from '../../../src/cli/cluster/show.ts';
 import { declareUpdate } from '../../../src/cli/cluster/update.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
@@ -32,7 +33,7 @@ async function run(line: string, ...responses: (object | number)[]): Promise<str
   const file = join(temporaryFolder(), 'kubeconfig');
   writeFileSync(file, kubeconfig(`https://127.0.0.1:${await listen(server)}/clusters/system`, ca.cert, { token: 't' }));
   const program = new Command();
-  for (const declare of [declareCreate, declareGet, declareUpdate]) declare(program);
+  for (const declare of [declareCreate, declareGet, declareRevoke, declareUpdate]) declare(program);
   const spies = [process.stdout, process.stderr].map((stream) => vi.spyOn(stream, 'write').mockReturnValue(true));
   // Each command would leave a listener on standard output.
   const listening = vi.spyOn(process.stdout, 'on').mockReturnThis();
@@ -53,4 +54,12 @@ test('create and update warn of events that were left out, and get shows that', 
 
 test('an update does not warn of an earlier loss of events', async () => {
   expect(await run('update a --no-shard', lacking, lacking, { items: [lacking] })).not.toContain('Warning');
+});
+
+test('revoke warns that the readers of a kubeconfig Secret keep access', async () => {
+  const revoked = { items: [{ id: 'one' }] };
+  const renewing = { ...plain, spec: { kubeconfigSecret: { namespace: 'ann' } } };
+  expect(await run('revoke a --user ann', revoked, renewing)).toMatch(/Secret ann\/a-kubeconfig .* keeps access/);
+  for (const cluster of [plain, 403])
+    expect(await run('revoke a --all', revoked, cluster)).toBe('Revoked 1 credential of cluster a.\n');
 });
