@@ -86,6 +86,14 @@ describe('with a root key', () => {
     await expectFailure(running, 'shared socket', /event/);
   });
 
+  test('WebSockets pass through the zone, unless one of its rules refuses them', async () => {
+    const flags = '--only websocket-watch,tunnel-backpressure';
+    const { code, stdout } = await doctor(flags, throughZone()).ended;
+    expect([code, stdout.match(/^ok +(websocket watch|tunnel backpressure)/gm)?.length], stdout).toEqual([0, 2]);
+    zone.rule = ({ headers }, response) => headers.upgrade && response.writeHead(403).end();
+    await expectFailure(doctor(flags, throughZone()), 'websocket watch', /403/);
+  });
+
   test('a zone without WebSockets fails the WebSocket watch', async () => {
     await rig.configure({ webSockets: false });
     const running = doctor('--silence 1s --only watch,websocket-watch,tunnel-backpressure,silent-watch');

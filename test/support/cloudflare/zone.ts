@@ -1,7 +1,9 @@
 /** Serves host names from the rig. Clients find it through HTTPS_PROXY, so no name is ever resolved. */
-import { createServer as createProxy, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createProxy, type IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, request } from 'node:https';
+import type { Socket } from 'node:net';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
 import { pipeTo } from '../../../src/egress/pipe-to.ts';
 import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { listen } from '../../e2e/cli/run.ts';
@@ -38,6 +40,14 @@ export async function openZone(folder: string, origin: () => Rig): Promise<Zone>
   const server = createServer({ ...keys.server, maxHeaderSize: 4 * LIMITS.headerBytes }, (incoming, response) => {
     if (!zone.rule?.(incoming, response)) forward(origin(), incoming, response);
   });
+  server.on('upgrade', (incoming: IncomingMessage, socket: Socket, head: Buffer) => {
+    socket.on('error', () => {});
+    const response = new ServerResponse(incoming).on('finish', () => socket.end());
+    response.assignSocket(socket);
+    if (zone.rule?.(incoming, response)) return;
+    response.detachSocket(socket);
+    forwardUpgrade(origin(), incoming, socket, head);
+  });
   const proxy = createProxy().on('connect', ({ url }, socket) => {
     socket.on('error', () => {});
     if (zone.unknownHosts?.test(url!)) return void socket.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
@@ -73,4 +83,14 @@ function forward({ url, ca }: Rig, incoming: IncomingMessage, response: ServerRe
     },
   );
   incoming.pipe(outgoing.on('error', () => response.destroy()));
+}
+
+function forwardUpgrade({ url, ca }: Rig, incoming: IncomingMessage, socket: Socket, head: Buffer): void {
+  const { hostname, port } = new URL(url);
+  const upstream = connect({ host: hostname, port: Number(port), ca, servername: 'localhost' });
+  const fields = Object.entries(incoming.headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  upstream.write(`${incoming.method} ${incoming.url} HTTP/1.1\r\n${fields.join('')}\r\n`, 'latin1');
+  upstream.write(head);
+  pipeTo(upstream, socket);
+  pipeTo(socket, upstream);
 }
