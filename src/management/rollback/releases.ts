@@ -123,6 +123,15 @@ const noHostedNodes: Check<StoredCluster> = ({ object }) => {
   );
 };
 
+const noNodeFeatures: Check<StoredCluster> = ({ object }) => {
+  if (!object?.spec.nodes) return undefined;
+  return warning(
+    'NodeFeatures',
+    'The release enforces no NetworkPolicies on its nodes, and gives load balancers no address. Its node host hides the hostPath files outside /var, and has no --node-mount, --node-registry or --node-ca.',
+    'Stop the pods that only a NetworkPolicy protects, and move the files that you need to a PersistentVolumeClaim. The other files return with the next upgrade.',
+  );
+};
+
 /** Each replica decides by itself which expiry times it stores in spans, so any event may be in one. */
 const noEvents: Check<StoredCluster> = ({ hasEvents }) => {
   if (!hasEvents) return undefined;
@@ -247,7 +256,7 @@ export const EARLIER_RELEASES: readonly EarlierRelease[] = [
   {
     version: '0.4.0',
     deployment: [],
-    cluster: [noUnapprovedNodes, noHostedNodes, noEvents, noRoutes, withoutSettings(['gatewayApi'])],
+    cluster: [noUnapprovedNodes, noHostedNodes, noNodeFeatures, noEvents, noRoutes, withoutSettings(['gatewayApi'])],
     quota: [],
   },
   {

@@ -28,7 +28,8 @@ function reasonsFor(
 it('each release names what it cannot read or does not honor', () => {
   const cases: [string, string, Record<string, unknown>][] = [
     ['0.4.0', 'UnapprovedNodes', { metadata: { annotations: { 'tenancy.gunwale.dev/nodes-asked-by': 'ann' } } }],
-    ['0.4.0', 'HostedNodes', { object: { metadata: {}, status: { nodeHost: { name: 'build-1' } } } }],
+    ['0.4.0', 'HostedNodes', { object: { metadata: {}, spec: {}, status: { nodeHost: { name: 'build-1' } } } }],
+    ['0.4.0', 'NodeFeatures', { spec: { nodes: 1 } }],
     ['0.4.0', 'UnexpiringEvents', { hasEvents: true }],
     ['0.4.0', 'HTTPRoutes', { hasRoutes: true }],
     ['0.4.0', 'UnknownSettings', { settings: { settings: { gatewayApi: false } } }],

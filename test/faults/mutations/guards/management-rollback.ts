@@ -39,6 +39,13 @@ export const guards: Guard[] = [
     test: `${ROLLBACK} > each release names what it cannot read or does not honor`,
   },
   {
+    guard: 'a rollback to 0.4.0 warns that nodes enforce no NetworkPolicies',
+    file: 'src/management/rollback/releases.ts',
+    find: ' noNodeFeatures,',
+    replace: '',
+    test: `${ROLLBACK} > each release names what it cannot read or does not honor`,
+  },
+  {
     guard: 'a later format prevents a rollback to 0.3.0',
     file: 'src/management/rollback/releases.ts',
     find: '      formatUpTo(4),\n',
