@@ -31,10 +31,15 @@ const sources = new Map<string, string>();
 
 const read = (url: string): string => readFileSync(fileURLToPath(url), 'utf8');
 
-/** Where 0.3.0 has what the entry imports. */
-const BEFORE_FOLDERS: [today: string, released: string][] = [
+/** Where 0.4.0 has what the entry imports. */
+const BEFORE_RUNS: [today: string, released: string][] = [
   ['lifecycle/runs/target', 'lifecycle/run-target'],
   ['lifecycle/runs/', 'lifecycle/'],
+];
+
+/** The same for 0.3.0. */
+const BEFORE_FOLDERS: typeof BEFORE_RUNS = [
+  ...BEFORE_RUNS,
   ['src/management/', 'src/apiserver/management/'],
   ['{ RUNTIME }', '{ WORKER as RUNTIME }'],
   ['keyspace/shared/dependencies', 'keyspace/surroundings'],
@@ -44,8 +49,9 @@ const BEFORE_FOLDERS: [today: string, released: string][] = [
 
 function entryFor(root: string): string {
   const text = read(CHECKOUT + ENTRY);
-  if (existsSync(fileURLToPath(`${root}src/management`))) return text;
-  return BEFORE_FOLDERS.reduce((result, [today, released]) => result.replaceAll(today, released), text);
+  if (root === CHECKOUT) return text;
+  const moves = existsSync(fileURLToPath(`${root}src/management`)) ? BEFORE_RUNS : BEFORE_FOLDERS;
+  return moves.reduce((result, [today, released]) => result.replaceAll(today, released), text);
 }
 
 function sourceOf(url: string): string {

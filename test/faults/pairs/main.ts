@@ -1,8 +1,10 @@
 // Starts every ordered pair of management operations on one cluster while a client writes to it.
 // usage: main.ts [--seed N] [--sample COUNT] [--part I/N] [--only REGEX] [--case NAME [--calls]] [--upgrade | --released]
+//                [--from 0.3.0|0.4.0]
 // --sample: only the first cases of the seeded order; --only: those whose name matches;
-// --case: replays one and tells its story, with --calls every storage call; --released: runs on release 0.3.0;
-// --upgrade: instead of pairs, 0.3.0 begins each operation and the checkout finishes it on the same disks.
+// --case: replays one and tells its story, with --calls every storage call; --released: runs on a release;
+// --upgrade: instead of pairs, a release begins each operation and the checkout finishes it on the same disks;
+// --from: that release, by default 0.3.0.
 //
 // A case is named FIRST/SECOND/SHAPE/POINT[/stale]. The second operation starts at a storage call in that third of the
 // first. With `stale`, a run of the controller also stalls at a call, a stand-in in another isolate does its work, and
@@ -13,7 +15,7 @@
 // order, that the spec is in effect in every group, and that nothing is left over. An operation may be rejected if the
 // message names the other one. It must then have changed nothing, and succeed when it is repeated.
 import { parseArgs } from 'node:util';
-import { RELEASE_0_3_0 } from '../../support/release.ts';
+import { RELEASE_0_3_0, RELEASE_0_4_0 } from '../../support/release.ts';
 import { endWithCounts } from '../tally.ts';
 import { casesOf, describeFault, nameOf, Planner } from './cases.ts';
 import type { Fault } from './checks.ts';
@@ -23,6 +25,7 @@ import { play } from './play.ts';
 /** Of so many cases one is played twice, to see that nothing but the seed decides it. */
 const AGAIN_EVERY = 50;
 const PROGRESS_EVERY = 50;
+const RELEASES = new Map(Object.entries({ '0.3.0': RELEASE_0_3_0, '0.4.0': RELEASE_0_4_0 }));
 
 const { values } = parseArgs({
   options: {
@@ -34,6 +37,7 @@ const { values } = parseArgs({
     calls: { type: 'boolean', default: false },
     upgrade: { type: 'boolean', default: false },
     released: { type: 'boolean', default: false },
+    from: { type: 'string', default: '0.3.0' },
   },
 });
 
@@ -47,6 +51,7 @@ const positive = (name: string, text = ''): number =>
 const seed = positive('seed', values.seed);
 const [part, parts] = [0, 1].map((index) => positive('part', values.part.split('/')[index])) as [number, number];
 if (values.upgrade && values.released) usage('--upgrade and --released exclude each other');
+const release = RELEASES.get(values.from) ?? usage(`--from takes ${[...RELEASES.keys()].join(' or ')}`);
 const only = new RegExp(values.only);
 const cases = casesOf(values.upgrade ? 'upgrades' : 'pairs', seed)
   .filter((each) => (values.case === undefined ? only.test(nameOf(each)) : nameOf(each) === values.case))
@@ -54,9 +59,10 @@ const cases = casesOf(values.upgrade ? 'upgrades' : 'pairs', seed)
   .filter((_, index) => index % parts === part - 1);
 if (cases.length === 0) usage('no case matches; a name is FIRST/SECOND/SHAPE/POINT[/stale]');
 
-const code = await loadCode(values.upgrade || values.released ? RELEASE_0_3_0 : undefined);
+const mode = values.upgrade ? '--upgrade' : values.released ? '--released' : undefined;
+const code = await loadCode(mode && release);
 const planner = new Planner(code, seed, values.upgrade ? await loadCode() : undefined);
-const flags = `--seed ${seed}${values.upgrade ? ' --upgrade' : ''}${values.released ? ' --released' : ''}`;
+const flags = `--seed ${seed}${mode ? ` ${mode} --from ${values.from}` : ''}`;
 const counts = { passed: 0, failed: 0, stale: 0, rejections: 0, calls: 0 };
 
 function report(name: string, faults: Fault[]): void {
