@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { join } from 'node:path';
-import { expect } from 'vitest';
+import { delimiter, join } from 'node:path';
+import { afterAll, expect, vi } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { type Answer, Api, connectionOf, type Sent, type Tree, until, type Watch } from '../e2e/api.ts';
 import { launch, outputOf } from '../e2e/cli/run.ts';
@@ -92,6 +92,12 @@ export const workload = (name: string, replicas?: number, pod: object = {}) => (
     template: { metadata: { labels: { name } }, spec: { containers, ...pod } },
   },
 });
+
+/** The node hosts of all servers that this file starts find only engines that do not work. */
+export function breakEngines(): void {
+  vi.stubEnv('PATH', join(import.meta.dirname, 'broken-engines') + delimiter + process.env.PATH);
+  afterAll(() => void vi.unstubAllEnvs());
+}
 
 export async function crash(cluster: StartedCluster): Promise<void> {
   const exited = once(cluster.child, 'exit');
