@@ -23,10 +23,11 @@ export class Workplace {
   readonly folder: string = temporaryFolder();
   readonly env: NodeJS.ProcessEnv;
 
-  constructor(env: NodeJS.ProcessEnv = {}) {
+  /** `root` has the manual. */
+  constructor(env: NodeJS.ProcessEnv = {}, root: string = CHECKOUT) {
     const bin = temporaryFolder();
     writeFileSync(join(bin, 'gunwale'), `#!/bin/sh\nexec ${GUNWALE.map(shellWord).join(' ')} "$@"\n`, { mode: 0o755 });
-    symlinkSync(join(CHECKOUT, 'docs'), join(this.folder, 'docs'));
+    symlinkSync(join(root, 'docs'), join(this.folder, 'docs'));
     const KUBECONFIG = join(this.folder, '.gunwale/kubeconfig');
     this.env = { PATH: bin + delimiter + PATH, KUBECONFIG, TMPDIR: temporaryFolder(), ...env };
   }
@@ -71,8 +72,8 @@ export const runPod = (name: string, node: string, script: string): string => `
   kubectl wait --for=condition=Ready --timeout=3m pod/${name}
 `;
 
-export const scriptsOf = (page: string): string[] =>
-  codeBlocksOf(readPage(page)).flatMap(({ language, text }) => (language === 'sh' ? [text] : []));
+export const scriptsOf = (page: string, root?: string): string[] =>
+  codeBlocksOf(readPage(page, root)).flatMap(({ language, text }) => (language === 'sh' ? [text] : []));
 
 /** A pod whose one container runs a script in the small image. */
 export const podOf = (name: string, script: string, spec: object = {}, container: object = {}): object => ({

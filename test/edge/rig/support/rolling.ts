@@ -2,6 +2,7 @@ import { expect } from 'vitest';
 import { releaseFolder } from '../../../support/release.ts';
 import { type Bundle, buildBundle } from '../bundle.ts';
 import type { Rig } from '../rig.ts';
+import type { ClusterClient } from './tenants.ts';
 import { CONFIG_MAPS, type WriteLoad } from './write-load.ts';
 
 interface Item {
@@ -11,7 +12,7 @@ interface Item {
 const SELECTED = `${CONFIG_MAPS}?labelSelector=load`;
 
 /** The events of one watch that is never reopened, as `TYPE name`; its end counts as an event. */
-async function watch(rig: Rig, path: string, isolate: number, resourceVersion: string): Promise<string[]> {
+async function watch(rig: ClusterClient, path: string, isolate: number, resourceVersion: string): Promise<string[]> {
   const response = await rig.fetch(`${path}&watch=1&resourceVersion=${resourceVersion}`, { isolate });
   const events: string[] = [];
   const collect = async () => {
@@ -41,9 +42,20 @@ export async function lead(rig: Rig, id: number): Promise<void> {
 }
 
 /** Watches what a WriteLoad creates, or another path with a query, through isolates 0 and 1. */
-export async function watchLoad(rig: Rig, path = SELECTED): Promise<string[][]> {
+export async function watchLoad(rig: ClusterClient, path = SELECTED): Promise<string[][]> {
   const { resourceVersion } = (await rig.json<Item>(path)).metadata;
   return [await watch(rig, path, 0, resourceVersion), await watch(rig, path, 1, resourceVersion)];
+}
+
+/** Opens a watch through isolates 0 and 1. The result makes a write, and checks that each has had every write once. */
+export async function keepWatching(cluster: ClusterClient): Promise<() => Promise<void>> {
+  const [watches, expected] = [await watchLoad(cluster), [] as string[]];
+  return async () => {
+    const metadata = { name: `watched-${expected.length}`, labels: { load: 'yes' } };
+    await cluster.json(CONFIG_MAPS, { body: { metadata }, isolate: expected.length % 2 });
+    expected.push(`ADDED ${metadata.name}`);
+    await expect.poll(() => watches).toEqual([expected, expected]);
+  };
 }
 
 /** A rig's `versions`. Every party starts on the release. */
