@@ -8,7 +8,7 @@ import { CODE_VERSION_PATH, type CodeVersionReport } from '../../src/protocol/co
 import { gunwale, outputOf, type Running } from '../e2e/cli/run.ts';
 import { MockCloudflare } from '../support/cloudflare/api.ts';
 import { CUSTOM_HOST, openZone, type Zone } from '../support/cloudflare/zone.ts';
-import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, releaseFolder } from '../support/release.ts';
 import { buildBundle } from './rig/bundle.ts';
 import { type Rig, startRig } from './rig/rig.ts';
 
@@ -16,6 +16,7 @@ describe.each([
   ['0.1.0', RELEASE_0_1_0],
   ['0.2.0', RELEASE_0_2_0],
   ['0.3.0', RELEASE_0_3_0],
+  ['0.4.0', RELEASE_0_4_0],
 ])('release %s', (_, commit) => {
   const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
   const cloudflare = new MockCloudflare();

@@ -16,6 +16,7 @@ describe.each([
   ['0.3.0', RELEASE_0_3_0, false],
   ['0.3.0, with an isolate per cluster', RELEASE_0_3_0, true],
   ['0.4.0', RELEASE_0_4_0, false],
+  ['0.4.0, with an isolate per cluster', RELEASE_0_4_0, true],
 ])('beside %s', (_, release, isolatesClusters) => {
   let rig: Rig;
 

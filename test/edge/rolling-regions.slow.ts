@@ -1,6 +1,6 @@
 /** A group in three regions that mixes a release with the current code, whose followers serve nearby Workers. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0 } from '../support/release.ts';
+import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0 } from '../support/release.ts';
 import { type Rig, startRig } from './rig/rig.ts';
 import { CORE, callsDuring, named } from './rig/support/api.ts';
 import { expectNothingLost, versionsWith, watchLoad } from './rig/support/rolling.ts';
@@ -19,6 +19,7 @@ describe.each([
   { name: '0.1.0', commit: RELEASE_0_1_0, hasNearbyFollowers: false },
   { name: '0.2.0', commit: RELEASE_0_2_0, hasNearbyFollowers: true },
   { name: '0.3.0', commit: RELEASE_0_3_0, hasNearbyFollowers: true },
+  { name: '0.4.0', commit: RELEASE_0_4_0, hasNearbyFollowers: true },
 ])('with release $name', ({ commit, hasNearbyFollowers }) => {
   beforeAll(async () => {
     const versions = await versionsWith(commit);

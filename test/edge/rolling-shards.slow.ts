@@ -1,6 +1,6 @@
 /** A cluster with shards, which mixes one of the last two releases with the current code. */
 import { expect, it, onTestFinished } from 'vitest';
-import { RELEASE_0_2_0, RELEASE_0_3_0 } from '../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0 } from '../support/release.ts';
 import { type Rig, startRig } from './rig/rig.ts';
 import { grant, named, serviceAccountToken, statusOf } from './rig/support/api.ts';
 import { expectNothingLost, switchObjects, versionsWith, watchLoad } from './rig/support/rolling.ts';
@@ -90,9 +90,12 @@ async function expectNamespaceRemoved(name: string): Promise<void> {
   for (const path of paths) expect(await rig.json(path)).toMatchObject({ items: [] });
 }
 
+const SEPARATE = ['events', 'leases'].map((name) => ({ name, resources: [name] }));
+
 it.each([
   ['0.2.0', RELEASE_0_2_0, [{ name: 'volatile', resources: ['events', 'leases'] }]],
-  ['0.3.0', RELEASE_0_3_0, ['events', 'leases'].map((name) => ({ name, resources: [name] }))],
+  ['0.3.0', RELEASE_0_3_0, SEPARATE],
+  ['0.4.0', RELEASE_0_4_0, SEPARATE],
 ])(
   'serves every shard through an upgrade from %s and a rollback',
   async (_, release, shards) => {

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { findKubectl } from '../runner/kubectl.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
-import { RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, releaseFolder } from '../support/release.ts';
 import { ClusterApi, CORE, command, create, populate } from './support.ts';
 
 const REQUESTS = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
@@ -32,6 +32,7 @@ async function clientCertificate(api: ClusterApi): Promise<object> {
 test.each([
   ['0.2.0', RELEASE_0_2_0],
   ['0.3.0', RELEASE_0_3_0],
+  ['0.4.0', RELEASE_0_4_0],
 ])(
   'a backup of release %s brings back a deleted cluster with its credentials',
   async (_, commit) => {
@@ -53,8 +54,12 @@ test.each([
     await command(server, ['backup', 'save', 'all.backup'], root);
     await command(server, ['cluster', 'delete', 'dev'], root);
     const restore = ['backup', 'restore', 'all.backup', '--cluster=dev'];
-    await expect(command(server, restore)).rejects.toThrow('upgrade the server');
-    await expect(command(server, [...restore, '--dry-run'])).rejects.toThrow('cannot check a restore');
+    const dryRun = () => command(server, [...restore, '--dry-run']);
+    if (commit === RELEASE_0_4_0) await dryRun();
+    else {
+      await expect(command(server, restore)).rejects.toThrow('upgrade the server');
+      await expect(dryRun()).rejects.toThrow('cannot check a restore');
+    }
 
     const port = String(server.run().port);
     await server.stop();

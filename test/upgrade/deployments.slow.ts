@@ -8,8 +8,9 @@ import { PATCH_VERSIONS } from '../../src/machinery/api/releases.ts';
 import { type Api, type Tree, until } from '../e2e/api.ts';
 import { readLiveFiles } from '../support/live-files.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, releaseFolder } from '../support/release.ts';
 import {
+  breakEngines,
   ClusterApi,
   COLLECTIONS,
   CORE,
@@ -39,18 +40,27 @@ const CLUSTERS: Record<string, string[]> = {
   offline: ['--offline', '--skip-simulated-webhooks', '--replicas=1'],
   suspended: ['--replicas=1'],
   sharded: ['--shard=events,leases'],
+  devices: ['--simulated-nodes=1', '--simulated-metrics', '--replicas=1'],
+  protected: ['--deletion-protection', '--replicas=1'],
+  /** Deleted, and brought back from a backup. */
+  revived: ['--replicas=1'],
+  /** Gets `spec.nodes`. test/containers/upgrade.slow.ts runs such nodes. */
+  containers: ['--replicas=1'],
 };
 const OF_0_1_0 = ['default', 'encrypted', 'workloads'];
 const OF_0_2_0 = [...OF_0_1_0, 'v1-37', 'offline', 'suspended'];
+const OF_0_3_0 = [...OF_0_2_0, 'sharded'];
 const RELEASES = [
   { version: '0.1.0', commit: RELEASE_0_1_0, names: OF_0_1_0 },
   { version: '0.2.0', commit: RELEASE_0_2_0, names: OF_0_2_0 },
-  { version: '0.3.0', commit: RELEASE_0_3_0, names: [...OF_0_2_0, 'sharded'] },
+  { version: '0.3.0', commit: RELEASE_0_3_0, names: OF_0_3_0 },
+  { version: '0.4.0', commit: RELEASE_0_4_0, names: [...OF_0_3_0, 'devices', 'protected', 'revived', 'containers'] },
 ];
 
 const APPS = '/apis/apps/v1/namespaces/kept';
 const JOBS = '/apis/batch/v1/namespaces/kept/jobs';
 const MAPS = `${CORE}/configmaps`;
+const DEVICES = '/apis/resource.k8s.io/v1';
 const SECRET = 'cGxhaW50ZXh0LW9mLWEtc2VjcmV0';
 const SETUP_MS = 900_000;
 /** `expect.poll` does not work in hooks. */
@@ -82,7 +92,10 @@ async function addWorkloads(api: Api, commit: string): Promise<void> {
   await create(api, `${APPS}/statefulsets`, { ...db, spec: { ...db.spec, volumeClaimTemplates } });
   await create(api, `${APPS}/deployments`, workload('web', 3));
   // Releases before 0.3.0 ran a pod that a kubelet would refuse.
-  await create(api, `${APPS}/deployments`, workload('refused', 1, { containers: [{ name: 'c', image: 'UPPER' }] }));
+  const runsAnyPod = commit === RELEASE_0_1_0 || commit === RELEASE_0_2_0;
+  const refused = workload('refused', 1, { containers: [{ name: 'c', image: 'UPPER' }] });
+  // The default deadline would change its status after ten minutes.
+  await create(api, `${APPS}/deployments`, { ...refused, spec: { ...refused.spec, progressDeadlineSeconds: 86_400 } });
   await create(api, `${APPS}/daemonsets`, workload('agent'));
   const template = { spec: { containers, restartPolicy: 'Never' } };
   await create(api, JOBS, { metadata: { name: 'task' }, spec: { template } });
@@ -91,12 +104,33 @@ async function addWorkloads(api: Api, commit: string): Promise<void> {
   const statuses = {
     [`${APPS}/statefulsets/db`]: { availableReplicas: 2 },
     [`${APPS}/deployments/web`]: { availableReplicas: 3 },
-    [`${APPS}/deployments/refused`]: commit === RELEASE_0_3_0 ? { unavailableReplicas: 1 } : { availableReplicas: 1 },
+    [`${APPS}/deployments/refused`]: runsAnyPod ? { availableReplicas: 1 } : { unavailableReplicas: 1 },
     [`${APPS}/daemonsets/agent`]: { numberAvailable: 2 },
     [`${JOBS}/task`]: { completionTime: expect.any(String) },
   };
   for (const [path, status] of Object.entries(statuses))
     await eventually(async () => expect((await api.get(path)).json.status).toMatchObject(status));
+}
+
+/** Returns the device that the scheduler gives a new pod, once that pod is ready. */
+async function runOnDevice(api: Api, name: string): Promise<string> {
+  const resources = { limits: { 'example.com/gpu': '1' } };
+  await create(api, `${CORE}/pods`, { metadata: { name }, spec: { containers: [{ ...containers[0], resources }] } });
+  const statusOf = async (): Promise<Tree> => (await api.get(`${CORE}/pods/${name}`)).json.status;
+  await eventually(async () => expect((await statusOf()).containerStatuses).toMatchObject([{ ready: true }]));
+  const { resourceClaimName } = (await statusOf()).extendedResourceClaimStatus;
+  const { status } = (await api.get(`${DEVICES}/namespaces/kept/resourceclaims/${resourceClaimName}`)).json;
+  return status.allocation.devices.results[0].device;
+}
+
+async function addDevices(api: Api): Promise<void> {
+  const metadata = { name: 'gpu' };
+  await create(api, `${DEVICES}/deviceclasses`, { metadata, spec: { extendedResourceName: 'example.com/gpu' } });
+  const pool = { name: 'gpu', generation: 1, resourceSliceCount: 1 };
+  const devices = [{ name: 'gpu-0' }, { name: 'gpu-1' }];
+  const spec = { driver: 'gpu.example.com', nodeName: 'simulated-0', pool, devices };
+  await create(api, `${DEVICES}/resourceslices`, { metadata, spec });
+  expect(await runOnDevice(api, 'train')).toBe('gpu-0');
 }
 
 /** The objects once the controllers have done new work and change nothing more, except those that tests add. */
@@ -149,9 +183,12 @@ function updateSimulation(objects: Objects): void {
   }
 }
 
+breakEngines();
+
 describe.each(RELEASES)('release $version', ({ commit, names }) => {
   const suspends = names.includes('suspended');
   const hasBackup = commit !== RELEASE_0_1_0;
+  const isOf0_4_0 = names.includes('devices');
   let server: StartedCluster;
   /** Of the release's server. It also holds the kubeconfigs, snapshots and backup. */
   let folder: string;
@@ -184,6 +221,13 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
       await addObjects(apiOf(name));
     }
     await addWorkloads(apiOf('workloads'), commit);
+    if (isOf0_4_0) {
+      await addDevices(apiOf('devices'));
+      await released('cluster', 'update', 'containers', '--nodes=2', '--no-wait');
+      await released('backup', 'save', 'early.backup');
+      await released('cluster', 'delete', 'revived');
+      await released('backup', 'restore', 'early.backup', '--cluster=revived');
+    }
     await released('cluster', 'encrypt', 'encrypted', '--rotate-key');
     for (const name of names) before[name] = await settled(apiOf(name));
     if (commit === RELEASE_0_1_0) updateSimulation(before.workloads!);
@@ -196,7 +240,7 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
     await released('cluster', 'update', 'encrypted', '--snapshot-interval=24h');
     scheduled = (await scheduledSnapshots(apiOf('system'), 'encrypted'))[0].name;
     if (hasBackup) {
-      await released('quota', 'set', '--default', '--clusters=9');
+      await released('quota', 'set', '--default', '--clusters=9', ...(isOf0_4_0 ? ['--nodes=3'] : []));
       await released('backup', 'save', 'all.backup');
       await released('cluster', 'resume', 'suspended');
     }
@@ -262,6 +306,22 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
     test.each(names)('has every object and the settings of %s, read with the old kubeconfig', async (name) => {
       await expectWhole(name, name, comparable);
     });
+
+    if (isOf0_4_0) {
+      test('keeps its quota of nodes, and refuses to delete a protected cluster', async () => {
+        expect(JSON.parse(await gunwale('quota', 'list', '--output=json')).items).toMatchObject([
+          { spec: { nodes: 3 } },
+        ]);
+        await expect(gunwale('cluster', 'delete', 'protected')).rejects.toThrow('deletion protection');
+      });
+
+      test('keeps a device allocated, and serves the metrics of its pod', async () => {
+        const api = apiOf('devices');
+        expect(await runOnDevice(api, 'added-1')).toBe('gpu-1');
+        const { json } = await api.get('/apis/metrics.k8s.io/v1beta1/namespaces/kept/pods/train');
+        expect(json.containers).toMatchObject([{ name: 'c', usage: { cpu: expect.any(String) } }]);
+      });
+    }
 
     test.each(names)('accepts an old service account token of %s with its old permissions', async (name) => {
       const users = [{ user: { token: tokens[name] } }];
@@ -351,13 +411,18 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
     }
 
     test.each(names)('undo the changes to %s', async (name) => {
+      if (name === 'protected') await gunwale('cluster', 'update', name, '--no-deletion-protection');
       await gunwale('snapshot', 'restore', name, `${name}.snapshot`);
       await expectRestored(name, name);
     });
 
     // The version and the protections must come from the file.
     test.each(names)('make a new cluster of %s', async (name) => {
-      await createFrom(`new-${name}`, `${name}.snapshot`, ...(name === 'workloads' ? CLUSTERS[name]! : []));
+      await createFrom(
+        `new-${name}`,
+        `${name}.snapshot`,
+        ...(CLUSTERS[name] ?? []).filter((flag) => flag.startsWith('--simulated-')),
+      );
       await expectRestored(`new-${name}`, name);
     });
 

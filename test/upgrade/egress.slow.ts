@@ -5,17 +5,17 @@ import { expect, onTestFinished, test } from 'vitest';
 import { listen } from '../e2e/cli/run.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import { freePort } from '../support/ports.ts';
-import { RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, releaseFolder } from '../support/release.ts';
 
 const host = '127.0.0.1';
-const [OLD, PREVIOUS] = [releaseFolder(RELEASE_0_2_0), releaseFolder(RELEASE_0_3_0)];
+const RELEASES = Object.entries({ '0.2.0': RELEASE_0_2_0, '0.3.0': RELEASE_0_3_0, '0.4.0': RELEASE_0_4_0 });
 
-test.each([
-  ["the current Worker calls through 0.2.0's service", CHECKOUT, OLD],
-  ["the current Worker calls through 0.3.0's service", CHECKOUT, PREVIOUS],
-  ["0.2.0's Worker calls through the current service", OLD, CHECKOUT],
-  ["0.3.0's Worker calls through the current service", PREVIOUS, CHECKOUT],
-])('%s', async (_, worker, service) => {
+test.each(
+  RELEASES.flatMap(([version, commit]) => [
+    [`the current Worker calls through ${version}'s service`, CHECKOUT, releaseFolder(commit)],
+    [`${version}'s Worker calls through the current service`, releaseFolder(commit), CHECKOUT],
+  ]),
+)('%s', async (_, worker, service) => {
   const { openEgress } = await import(join(service, 'src/egress/index.ts'));
   const { outboundOf } = await import(join(worker, 'src/apiserver/outbound/index.ts'));
   const peer = createServer((request, response) => request.pipe(response.writeHead(Number(request.url!.slice(1)))));

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { until } from '../e2e/api.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, RELEASE_0_4_0, releaseFolder } from '../support/release.ts';
 import { ClusterApi, crash, dump, populate, replaceReplica, votersOf } from './support.ts';
 
 const FLAGS = ['--processes', '3', '--control-loops', 'none'];
@@ -14,8 +14,11 @@ function erase({ folder }: StartedCluster, role: string): void {
   for (const name of readdirSync(disk)) rmSync(join(disk, name), { recursive: true });
 }
 
-test('finds system and default when the release repaired two lost disks, and the third is lost too', async () => {
-  let server = await startLocalCluster(FLAGS, undefined, releaseFolder(RELEASE_0_1_0));
+test.each([
+  ['0.1.0', RELEASE_0_1_0],
+  ['0.4.0', RELEASE_0_4_0],
+])('finds system and default when %s repaired two lost disks, and the third is lost too', async (_, commit) => {
+  let server = await startLocalCluster(FLAGS, undefined, releaseFolder(commit));
   onTestFinished(async () => {
     await server.stop();
     server.remove();

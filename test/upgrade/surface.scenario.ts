@@ -9,7 +9,14 @@ import { parse } from 'yaml';
 import type { Flag } from '../../src/local/flags/group.ts';
 import type { Tree } from '../e2e/api.ts';
 import { CHECKOUT } from '../runner/execute.ts';
-import { FIRST_RELEASE, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
+import {
+  FIRST_RELEASE,
+  RELEASE_0_1_0,
+  RELEASE_0_2_0,
+  RELEASE_0_3_0,
+  RELEASE_0_4_0,
+  releaseFolder,
+} from '../support/release.ts';
 
 /** What gave a wrong result, with its replacement. The changelog names each. */
 const CORRECTED = new Map([
@@ -127,6 +134,7 @@ describe.each([
   ['release 0.1.0', RELEASE_0_1_0, { ...OF_ALL, commands }],
   ['release 0.2.0', RELEASE_0_2_0, { ...OF_ALL, commands, action }],
   ['release 0.3.0', RELEASE_0_3_0, { ...OF_ALL, commands, action }],
+  ['release 0.4.0', RELEASE_0_4_0, { ...OF_ALL, commands, action }],
 ])('%s', (_, commit, surfaces) => {
   test.each(Object.entries<Surface>(surfaces))('keeps its %s', async (_, linesOf) => {
     const [released, current] = [await linesOf(releaseFolder(commit)), new Set(await linesOf(CHECKOUT))];

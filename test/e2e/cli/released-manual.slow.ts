@@ -1,11 +1,11 @@
-/** The manual and the action of the last two releases, unchanged, with the current code. testing-runners.slow.ts has their docs/testing.md. */
+/** The manual and the action of the last three releases, unchanged, with the current code. testing-runners.slow.ts has their docs/testing.md. */
 import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { projectFile, projectFolder } from '../../../src/local/project.ts';
 import { readPage } from '../../support/markdown.ts';
-import { RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, releaseFolder } from '../../support/release.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { testWorkflows } from './documented-workflows.ts';
 import { startDeployment } from './hosted-previews.ts';
@@ -24,6 +24,7 @@ function releasedAction(release: string): string {
 describe.each([
   ['0.2.0', RELEASE_0_2_0, {}],
   ['0.3.0', RELEASE_0_3_0, { 'ingress-url': '', 'ingress-urls': '[]' }],
+  ['0.4.0', RELEASE_0_4_0, { 'ingress-url': '', 'ingress-urls': '[]' }],
 ])('release %s', (_, commit, laterOutputs) => {
   const release = releaseFolder(commit);
 

@@ -1,5 +1,5 @@
 /**
- * docs/testing.md, of today and of the last two releases, in a project that has installed the packed package and the test runners.
+ * docs/testing.md, of today and of the last three releases, in a project that has installed the packed package and the test runners.
  * Needs the npm registry.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import manifest from '../../../package.json' with { type: 'json' };
 import { isolated } from '../../runner/requirements.ts';
 import { codeBlocksOf, readPage } from '../../support/markdown.ts';
-import { RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, releaseFolder } from '../../support/release.ts';
 import { copyCheckout, PATH } from './checkout.ts';
 import { npm } from './installation.ts';
 import { launch, outputOf } from './run.ts';
@@ -19,6 +19,11 @@ const project = join(folder, 'project');
 /** With what each command of the page must print. */
 const MANUALS = [
   { name: "today's manual", root: undefined, summaries: [/Tests +2 passed/, /Tests: +1 passed/, /Tests +1 passed/] },
+  {
+    name: 'the manual of 0.4.0',
+    root: releaseFolder(RELEASE_0_4_0),
+    summaries: [/Tests +2 passed/, /Tests: +1 passed/, /Tests +1 passed/],
+  },
   {
     name: 'the manual of 0.3.0',
     root: releaseFolder(RELEASE_0_3_0),
