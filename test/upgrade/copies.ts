@@ -6,7 +6,7 @@ import { Client, type RequestError } from '../../src/cli/shared/client.ts';
 import { readKubeconfig } from '../../src/cli/shared/kubeconfig.ts';
 import { clusterUrl } from '../../src/cli/shared/target.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
-import { releaseFolder } from '../support/release.ts';
+import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
 import { command } from './support.ts';
 
 const OIDC = '--oidc-issuer-url https://127.0.0.1:1 --oidc-client-id a';
@@ -54,6 +54,10 @@ export function testCopies(version: string, commit: string): void {
       ].map((line) => gunwale(line, release)),
     );
 
+    // In 0.2.0, a clone's own plugins replaced those of its source.
+    const own = commit === RELEASE_0_2_0 ? { enable: ['NamespaceExists'] } : await pluginsOf('own');
+    expect(own).toMatchObject({ enable: expect.arrayContaining(['NamespaceExists']) });
+
     await switchTo();
     await expect.poll(() => pluginsOf('clone'), { timeout: 60_000 }).toMatchObject({ enable: ['AlwaysPullImages'] });
     expect(await statuses()).toEqual([200, 401, 401, 401, 200]);
@@ -67,7 +71,7 @@ export function testCopies(version: string, commit: string): void {
     ]);
     expect(await statuses()).toEqual([200, 401, 401, 401, 401]);
     expect(await pluginsOf('clone')).toMatchObject({ enable: ['AlwaysPullImages', 'NamespaceExists'] });
-    expect(await pluginsOf('own')).toMatchObject({ enable: ['NamespaceExists'] });
+    expect(await pluginsOf('own')).toMatchObject(own as object);
     expect(await gunwale('quota list')).toMatch(/default +<all> +9 .* dev-\*/);
 
     await switchTo(release);
