@@ -391,6 +391,13 @@ export function fullTier(): Groups {
         ),
       ),
       pairs('operations-upgrade', 'This code finishes each operation that 0.3.0 began', '--upgrade'),
+      pairs(
+        'operations-upgrade-0.4.0',
+        'This code finishes each operation that 0.4.0 began',
+        '--upgrade',
+        '--from',
+        '0.4.0',
+      ),
       faults('pairs/sensitivity.ts', [])('pairs-sensitivity', 'The pairs of operations find the faults of 0.3.0'),
     ]),
     'edge-full': withTimeout(120, edgeFull()),
