@@ -66,8 +66,12 @@ async function publishRoutes(cluster: ControllerClient, source: ReviewSource, na
   return reviews.some(({ names }) => names.some(({ home }) => home === namespace));
 }
 
-async function publishGateways(cluster: ControllerClient, source: ReviewSource, namespace: string): Promise<void> {
-  const gateways = await source.objects('gateways', namespace);
+async function publishGateways(
+  cluster: ControllerClient,
+  source: ReviewSource,
+  namespace: string,
+  gateways: KubeObject[],
+): Promise<void> {
   const reviews = source.config.ingress === 'off' ? [] : await reviewGateways(source, namespace, gateways);
   const updates = gateways.map((object, i): Update => {
     const [review, wasOwn] = [reviews[i], condition(at(object, 'status', 'conditions'), HONORED) !== undefined];
@@ -85,8 +89,10 @@ async function publishGateways(cluster: ControllerClient, source: ReviewSource, 
 export async function publishGatewayStatus(cluster: ControllerClient, namespace: string): Promise<void> {
   const { keyspace, config } = cluster.connection;
   const source = new ReviewSource(keyspace, config, await kindsIn(cluster));
+  // Before the table, so that no Gateway gets the status of its earlier spec.
+  const gateways = await source.objects('gateways', namespace);
   const hasRoutes = await publishRoutes(cluster, source, namespace);
-  await publishGateways(cluster, source, namespace);
+  await publishGateways(cluster, source, namespace, gateways);
   const compiled = hasRoutes ? await source.table(namespace) : undefined;
   for (const [name, problems] of compiled && !isProblem(compiled) ? closedIngresses(compiled) : []) {
     const ingress = await cluster.get(ingresses, namespace, name);

@@ -119,7 +119,7 @@ export const isOrphan = ({ parents }: Guards, { role, host, path, options }: Rou
   (role === 'canary' || role === 'minion') && !options.servesUnprotected && !parents.has(placeOf(role, host, path));
 
 /** Servers differ in how they read a semicolon and a backslash. */
-const readingsOf = (path: string): string[] => [
+export const readingsOf = (path: string): string[] => [
   ...new Set([path, path.replace(/[;\\]/g, '/'), path.replaceAll('\\', '/').replace(/;[^/]*/g, '')].map(mergeSlashes)),
 ];
 
@@ -133,7 +133,7 @@ function covers(route: Route, usesRegex: boolean, requested: string): boolean {
 }
 
 /** Even numbers, and odd ones for exact paths. A default backend ranks lowest. */
-const depthOf = ({ path, type }: Route): number =>
+export const depthOf = ({ path, type }: Pick<Route, 'type' | 'path'>): number =>
   path === '' ? -1 : 2 * trimRight(path, '/').length + Number(type === 'Exact');
 
 const startOf = ({ type, path }: Route): string =>

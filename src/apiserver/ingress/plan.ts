@@ -115,7 +115,7 @@ const pathProblem = (route: Route, why: string): Problem => ({
   message: `path ${shownPath(route)} ${why}`,
 });
 
-function regexProblems(routes: readonly Route[], meter: WorkMeter | undefined): Problem[] {
+export function regexProblems(routes: readonly Route[], meter: WorkMeter | undefined): Problem[] {
   const check = (route: Route): Problem | [] => {
     const pattern = patternOf(route.path);
     if (typeof pattern !== 'string') return [];

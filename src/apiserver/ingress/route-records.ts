@@ -4,7 +4,7 @@ import { pagesOf } from '../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { estimateValues } from '../../machinery/codec/limits.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { Keyspace, ListRequest, Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
+import type { Keyspace, ListRequest, Revision, Selector, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { isolateMemory, MemoryExhaustedError, type Reservation } from '../../util/memory-budget.ts';
 import { allocate, metered, newMeter, spend, WorkExceeded } from '../../util/work-meter.ts';
 import type { Budget } from './budgets.ts';
@@ -42,6 +42,9 @@ export interface Listing {
   version: string | undefined;
 }
 
+/** By the prefix of a query. */
+export type Keys = ReadonlyMap<string, readonly string[]>;
+
 export interface ReaderOptions {
   consistency?: ListRequest['consistency'];
   /** For a read on behalf of visitors. */
@@ -50,7 +53,24 @@ export interface ReaderOptions {
   signal?: AbortSignal;
   /** An object that is about to be stored, in place of the one that has its key. */
   written?: StoredRecord | undefined;
+  /** A query for one of its prefixes need not give other records. */
+  only?: Keys | undefined;
 }
+
+/** For the key of an object in a namespace. */
+export const namespaceIn = (key: string): string => key.split('/').at(-2)!;
+
+/** It can also select other pairs of their namespaces and names. */
+export const selectorOf = (keys: readonly string[]): Selector => ({
+  labels: [],
+  fields: [
+    { op: 'in', key: 'metadata.name', values: keys.map((key) => key.slice(key.lastIndexOf('/') + 1)) },
+    { op: 'in', key: 'metadata.namespace', values: [...new Set(keys.map(namespaceIn))] },
+  ],
+});
+
+/** What a record counts against the limit on bytes. */
+export const heldBytesOf = ({ value }: StoredRecord): number => Math.max(value.length, RECORD_BYTES);
 
 export function decoded(record: StoredRecord): KubeObject {
   spend(record.value.length);
@@ -78,13 +98,15 @@ export class RecordReader {
 
   /** Throws {@link TooLarge}, or an error for 429. `all` has the records that were read until then. */
   async list(query: Query, all: StoredRecord[] = []): Promise<StoredRecord[]> {
-    const { written } = this.#options;
+    const [{ written }, keys] = [this.#options, this.#options.only?.get(query.prefix)];
     const add = (record: StoredRecord): void => {
-      this.#hold(query.keysOnly ? record.key.length : Math.max(record.value.length, RECORD_BYTES));
+      this.#hold(query.keysOnly ? record.key.length : heldBytesOf(record));
       // A few records must not keep a whole page in memory.
       all.push(query.keeps ? structuredClone({ ...record, value: new Uint8Array(record.value) }) : record);
     };
-    this.listings.push(await this.scan(query, (record) => record.key === written?.key || add(record)));
+    const asked = keys ? { ...query, selector: selectorOf(keys) } : query;
+    if (keys?.length !== 0)
+      this.listings.push(await this.scan(asked, (record) => record.key === written?.key || add(record)));
     if (written?.key.startsWith(query.prefix) && query.keeps?.(written) !== false) add(written);
     return all;
   }
@@ -135,6 +157,12 @@ export class RecordReader {
   restarted(): this {
     this.listings.length = 0;
     this.#bytes = 0;
+    return this;
+  }
+
+  /** Counts what an earlier part of the same read has used against the limits. */
+  continuing(earlier: RecordReader): this {
+    [this.#bytes, this.#meter.steps] = [earlier.#bytes, earlier.#meter.steps];
     return this;
   }
 

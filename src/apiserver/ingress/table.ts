@@ -7,7 +7,7 @@ import { spend } from '../../util/work-meter.ts';
 import type { Config } from '../config/index.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { mergeCanaries } from './canaries.ts';
-import { type Attached, NOTHING_ATTACHED, readAttached, tooLarge } from './gateway/attached.ts';
+import { type Attached, NOTHING_ATTACHED, type Parents, readAttached, tooLarge } from './gateway/attached.ts';
 import type { GatewayKinds } from './gateway/kinds.ts';
 import { type Placed, placeRoutes } from './gateway/placement.ts';
 import { readReferences } from './gateway/references.ts';
@@ -77,8 +77,8 @@ function planIngresses(
 }
 
 /** Throws {@link TooLarge}. */
-export const readTable: typeof compile = (reader, config, kinds, namespace) =>
-  compile(reader, config, kinds, namespace).catch((error: unknown) => {
+export const readTable: typeof compile = (reader, config, kinds, ...rest) =>
+  compile(reader, config, kinds, ...rest).catch((error: unknown) => {
     // The general message names only Ingresses.
     throw error instanceof TooLarge && error.clause === TOO_LARGE && kinds.rows.size > 0 ? tooLarge(TOO_MUCH) : error;
   });
@@ -88,11 +88,12 @@ async function compile(
   config: Config,
   kinds: GatewayKinds,
   namespace: string,
+  parents?: Parents,
 ): Promise<Compiled> {
   const [records, classes, attached] = await Promise.all([
     reader.list({ prefix: `/registry/ingress/${namespace}/` }),
     reader.list({ prefix: '/registry/ingressclasses/' }),
-    kinds.rows.size > 0 ? readAttached(reader, kinds, namespace) : NOTHING_ATTACHED,
+    kinds.rows.size > 0 ? readAttached(reader, kinds, namespace, parents) : NOTHING_ATTACHED,
   ]);
   // Decoded Ingresses are not held while the Services are read.
   const ofIngresses = reader.compute(() => servedIngresses(records, classes).flatMap(serviceNamesOf));

@@ -7,7 +7,7 @@ import type { StoredRecord } from '../../../protocol/storage/keyspace.ts';
 import { compareText } from '../../../util/go-strings.ts';
 import { spend, temporary } from '../../../util/work-meter.ts';
 import { newPatternMeter } from '../patterns.ts';
-import { decoded, type RecordReader, TooLarge } from '../route-records.ts';
+import { decoded, namespaceIn, type RecordReader, TooLarge } from '../route-records.ts';
 import {
   type Attachment,
   attach,
@@ -22,7 +22,7 @@ import { quoted } from './schemas.ts';
 
 const NAMESPACES = '/registry/namespaces/';
 /** The JSON of the specs of a table's HTTPRoutes. */
-const MAX_SPEC_BYTES = 2 << 20;
+export const MAX_SPEC_BYTES: number = 2 << 20;
 const MAX_SELECTORS = 16;
 
 export const tooLarge = (cause: string): TooLarge =>
@@ -116,23 +116,26 @@ export async function readParents(reader: RecordReader, kinds: GatewayKinds, nam
 const mentions = ({ value }: StoredRecord, namespace: string): boolean =>
   Buffer.from(value.buffer, value.byteOffset, value.length).includes(`"namespace":"${namespace}"`);
 
+/** Those that may admit the routes of other namespaces. */
+export const sharedListeners = ({ gateways }: Parents): Listener[] =>
+  [...gateways.values()].flatMap((one) => (one.isShared && !one.fault ? one.listeners : []));
+
 /** A route of a namespace that is not admitted counts for no limit, so it cannot close the Gateway. */
 async function readForeign(
   reader: RecordReader,
   { rows }: GatewayKinds,
   home: string,
-  { gateways, admits }: Parents,
+  parents: Parents,
 ): Promise<StoredRecord[]> {
-  const listeners = [...gateways.values()].flatMap((one) => (one.isShared && !one.fault ? one.listeners : []));
-  const row = rows.get('httproutes');
+  const [row, listeners] = [rows.get('httproutes'), sharedListeners(parents)];
   if (row === undefined || listeners.length === 0) return [];
-  return reader.list({ prefix: prefixOf(row), keeps: foreignFilter(prefixOf(row), home, listeners, admits) });
+  return reader.list({ prefix: prefixOf(row), keeps: foreignFilter(home, listeners, parents.admits) });
 }
 
 const foreignFilter =
-  (prefix: string, home: string, listeners: Listener[], admits: Parents['admits']) =>
+  (home: string, listeners: Listener[], admits: Parents['admits']) =>
   (record: StoredRecord): boolean => {
-    const namespace = record.key.slice(prefix.length, record.key.lastIndexOf('/'));
+    const namespace = namespaceIn(record.key);
     return namespace !== home && mentions(record, home) && listeners.some((one) => admits(one, namespace));
   };
 
@@ -149,9 +152,15 @@ export const attachTo = (
 ): ReturnType<typeof attach> =>
   attach(gateway, ref, spec.hosts, (listener) => parents.admits(listener, spec.namespace));
 
-export async function readAttached(reader: RecordReader, kinds: GatewayKinds, namespace: string): Promise<Attached> {
+/** `known`: its parents, if the caller has read them. */
+export async function readAttached(
+  reader: RecordReader,
+  kinds: GatewayKinds,
+  namespace: string,
+  known?: Parents,
+): Promise<Attached> {
   const [parents, own] = await Promise.all([
-    readParents(reader, kinds, namespace),
+    known ?? readParents(reader, kinds, namespace),
     listKind(reader, kinds, 'httproutes', namespace),
   ]);
   const foreign = await readForeign(reader, kinds, namespace, parents);

@@ -12,7 +12,6 @@ import { bounded } from '../plan.ts';
 import { decoded, type RecordReader } from '../route-records.ts';
 import { byNamespace } from '../services.ts';
 import type { Compiled } from '../table.ts';
-import { readParents } from './attached.ts';
 import type { GatewaySpec, Listener } from './gateway-spec.ts';
 import type { GatewayKinds } from './kinds.ts';
 import { readGrants } from './references.ts';
@@ -160,7 +159,7 @@ export async function reviewGateways(
   gateways: KubeObject[],
 ): Promise<GatewayReview[]> {
   if (gateways.length === 0) return [];
-  const parents = await source.read((reader) => readParents(reader, source.kinds, namespace));
+  const parents = await source.parents(namespace);
   const reviews: GatewayReview[] = [];
   for (const gateway of gateways) {
     const name = gateway.metadata.name!;

@@ -10,7 +10,7 @@ import { entryPathsOf } from '../rules.ts';
 import { readServices } from '../service-records.ts';
 import { absoluteName } from '../services.ts';
 import type { Compiled } from '../table.ts';
-import { attachTo, type Parents, parentNamed, readParents } from './attached.ts';
+import { attachTo, type Parents, parentNamed } from './attached.ts';
 import { routeConflicts } from './conflicts.ts';
 import { idOf, type Placement } from './placement.ts';
 import { readReferences } from './references.ts';
@@ -104,7 +104,7 @@ async function reviewParents(
   home: string,
   uses: { draft: Draft; ref: ParentRef }[],
 ): Promise<void> {
-  const parents = await source.read((reader) => readParents(reader, source.kinds, home));
+  const parents = await source.parents(home);
   const meter = newMeter();
   const known = new Map<Placement, Placed>();
   for (const { draft, ref } of uses) {

@@ -18,15 +18,18 @@ const NOT_REVIEWED: Problem = {
   message: 'the server is too busy to check the routes of this namespace now. Any problems will appear as events',
 };
 
-async function review(ctx: RequestContext, resource: Resource, object: KubeObject): Promise<Problem[]> {
-  const [{ namespace = '', name = '' }, kinds] = [object.metadata, kindsOf(ctx.policy.bundle)];
-  const routes = kinds.rows.get('httproutes');
-  const consistency = { type: 'leader' } as const;
-  if (resource.resource === 'ingresses') {
-    const request = routes && { prefix: prefixOf(routes, namespace), limit: 1, keysOnly: true, consistency };
-    if (!request || (await ctx.keyspace.list(request)).records.length === 0) return [];
-  }
+const consistency = { type: 'leader' } as const;
+
+const unlessBusy = <T>(work: Promise<T>, otherwise: T): Promise<T> =>
+  work.catch((error: unknown) => {
+    if (error instanceof MemoryExhaustedError) return otherwise;
+    throw error;
+  });
+
+/** Its tables have the object as it is about to be stored. */
+export function sourceFor(ctx: RequestContext, resource: Resource, object: KubeObject): ReviewSource {
   const { managedFields: _, ...metadata } = object.metadata;
+  const { namespace = '', name = '' } = metadata;
   const { value, tag } = encodeStored({ ...object, metadata }, resource.custom ? 1 : 0);
   const written = {
     key: keyOf(resource, namespace, name),
@@ -35,19 +38,37 @@ async function review(ctx: RequestContext, resource: Resource, object: KubeObjec
     createRevision: 1,
     modRevision: 1,
   };
-  const source = new ReviewSource(ctx.keyspace, ctx.config, kinds, {
-    consistency,
-    written,
-    signal: ctx.request.signal,
-  });
+  const options = { consistency, written, signal: ctx.request.signal };
+  return new ReviewSource(ctx.keyspace, ctx.config, kindsOf(ctx.policy.bundle), options);
+}
+
+/** The names of the Ingresses that can change the problems of the written one. Undefined for all. */
+export async function neighboringIngresses(source: ReviewSource, namespace: string): Promise<string[] | undefined> {
+  const [prefix, neighbors] = [
+    `/registry/ingress/${namespace}/`,
+    await unlessBusy(source.neighbors(namespace), undefined),
+  ];
+  return neighbors?.get(prefix)?.map((key) => key.slice(prefix.length));
+}
+
+async function hasRoutes(ctx: RequestContext, source: ReviewSource, namespace: string): Promise<boolean> {
+  const routes = source.kinds.rows.get('httproutes');
+  const request = routes && { prefix: prefixOf(routes, namespace), limit: 1, keysOnly: true, consistency };
+  return request !== undefined && (await ctx.keyspace.list(request)).records.length > 0;
+}
+
+async function review(
+  ctx: RequestContext,
+  source: ReviewSource,
+  resource: Resource,
+  object: KubeObject,
+): Promise<Problem[]> {
+  const { namespace = '', name = '' } = object.metadata;
   if (resource.resource === 'httproutes') return (await reviewRoutes(source, namespace, [object]))[0]!.problems;
   if (resource.resource === 'gateways') return (await reviewGateways(source, namespace, [object]))[0]!.problems;
+  if (!(await hasRoutes(ctx, source, namespace))) return [];
   const compiled = await source.table(namespace);
   return isProblem(compiled) ? [compiled] : (closedIngresses(compiled).get(name) ?? []);
 }
 
-export const gatewayProblems: typeof review = (...args) =>
-  review(...args).catch((error: unknown) => {
-    if (error instanceof MemoryExhaustedError) return [NOT_REVIEWED];
-    throw error;
-  });
+export const gatewayProblems: typeof review = (...args) => unlessBusy(review(...args), [NOT_REVIEWED]);

@@ -8,6 +8,7 @@ import { builtinRow, lookUp, lookUpAll, lookUpEach, namedAs } from '../../admiss
 import { servedLabelOf } from '../../config/ingress-names.ts';
 import { originalUidOf } from '../../config/original-uid.ts';
 import type { RequestContext } from '../../context/context.ts';
+import type { ReviewSource } from '../../ingress/gateway/review-source.ts';
 import { endpointSlicesOf } from '../../outbound/service.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
 
@@ -21,13 +22,16 @@ export const isReviewed = ({ config }: RequestContext, { group, resource }: Reso
   config.ingress !== 'off' && REVIEWED.includes(`${resource}.${group}`);
 
 /** What the other Ingresses of the namespace do to this one. */
-async function sharedProblems(ctx: RequestContext, ingress: KubeObject): Promise<Problem[]> {
+async function sharedProblems(ctx: RequestContext, source: ReviewSource, ingress: KubeObject): Promise<Problem[]> {
+  const { neighboringIngresses } = await import('./gateways.ts');
   const { NamespaceReview } = await import('../../ingress/shared-review.ts');
   const { namespace = '', name = '' } = ingress.metadata;
-  const installed = new Map((await lookUpAll(ctx, classes)).map((one) => [one.metadata.name, one]));
+  const [all, neighbors] = await Promise.all([lookUpAll(ctx, classes), neighboringIngresses(source, namespace)]);
+  const installed = new Map(all.map((one) => [one.metadata.name, one]));
   const review = new NamespaceReview((one, host) => servedLabelOf(originalUidOf(ctx.config), one, host));
   review.add(ingress);
-  for await (const other of lookUpEach(ctx, ingresses, namespace)) {
+  const others = neighbors?.length === 0 ? [] : lookUpEach(ctx, ingresses, namespace, neighbors && namedAs(neighbors));
+  for await (const other of others) {
     const className = ingressClassOf(other);
     if (other.metadata.name !== name && isEdgeClass(className, installed.get(className))) review.add(other);
     if (review.isTooLarge) break;
@@ -38,20 +42,21 @@ async function sharedProblems(ctx: RequestContext, ingress: KubeObject): Promise
   return problemsOf(name);
 }
 
-async function ingressProblems(ctx: RequestContext, ingress: KubeObject): Promise<Problem[]> {
+async function ingressProblems(ctx: RequestContext, source: ReviewSource, ingress: KubeObject): Promise<Problem[]> {
   const { reviewIngress } = await import('../../ingress/review.ts');
   const installed = await lookUp(ctx, classes, '', ingressClassOf(ingress));
   const problems = await reviewIngress(ingress, installed, {
     services: (namespace, names) => Array.fromAsync(lookUpEach(ctx, services, namespace, namedAs(names))),
     slices: (namespace, name) => endpointSlicesOf(ctx.keyspace, { namespace, name }, { type: 'leader' }),
   });
-  const shared = isEdgeClass(ingressClassOf(ingress), installed) ? await sharedProblems(ctx, ingress) : [];
+  const shared = isEdgeClass(ingressClassOf(ingress), installed) ? await sharedProblems(ctx, source, ingress) : [];
   return [...shared, ...problems];
 }
 
 export async function ingressWarnings(ctx: RequestContext, resource: Resource, object: KubeObject): Promise<string[]> {
-  const own = resource.group === GATEWAY_GROUP ? [] : await ingressProblems(ctx, object);
-  const hasGatewayApi = ctx.policy.bundle.resources.keys().some((one) => one.startsWith(`${GATEWAY_GROUP}/`));
-  const others = hasGatewayApi ? await (await import('./gateways.ts')).gatewayProblems(ctx, resource, object) : [];
+  const { gatewayProblems, sourceFor } = await import('./gateways.ts');
+  const source = sourceFor(ctx, resource, object);
+  const own = resource.group === GATEWAY_GROUP ? [] : await ingressProblems(ctx, source, object);
+  const others = await gatewayProblems(ctx, source, resource, object);
   return [...new Set([...own, ...others].map(({ message }) => message))];
 }
