@@ -12,7 +12,7 @@ import { closedIngresses } from '../ingress/gateway/conflicts.ts';
 import { reviewGateways } from '../ingress/gateway/gateway-review.ts';
 import { kindsOf } from '../ingress/gateway/kinds.ts';
 import { isProblem, type Name, ReviewSource } from '../ingress/gateway/review-source.ts';
-import { type RouteReview, reviewRoutes } from '../ingress/gateway/route-review.ts';
+import { homesOf, type RouteReview, reviewRoutes } from '../ingress/gateway/route-review.ts';
 import { Page } from '../ingress/page.ts';
 import { relativeName } from '../ingress/services.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
@@ -48,13 +48,13 @@ export async function reviewServed(
 }
 
 export async function probeRoute(ctx: RequestContext, deps: AppDeps, route: KubeObject): Promise<Probe[]> {
-  const { names, backends } = await reviewRoute(ctx, route);
-  if (names.length === 0 || backends.length === 0) return [];
+  const homes = await homesOf(sourceOf(ctx), route);
   try {
-    const homes = [...new Set(names.map(({ home }) => home))];
     return (await (await deps.edge?.())?.probeRoute(route, homes, ctx.request.signal)) ?? [];
   } catch (error) {
     if (!(error instanceof Page)) throw error;
+    const { names, backends } = await reviewRoute(ctx, route);
+    if (names.length === 0 || backends.length === 0) return [];
     const service = relativeName(route.metadata.namespace!, backends[0]!.namespace, backends[0]!.name);
     return [{ service, url: names[0]!.url, status: error.status, message: error.message }];
   }

@@ -20,6 +20,8 @@ import { labelOf, type Subject } from './findings.ts';
 import { type IngressReport, noUrlBecause } from './ingresses.ts';
 import { type Get, optionally, summarizeAll } from './read.ts';
 
+const REPORTS_AT_ONCE = 6;
+
 /** An HTTPRoute, a route of another kind, or a Gateway. */
 export interface Listed extends Subject {
   version: string;
@@ -71,16 +73,30 @@ function entryOf(subject: Subject, { names, failures, backends }: RouteEntry, ve
   return { ...subject, backends, failures: failures.map(lineOf), isAtEdge: true, probe, version };
 }
 
+/** By namespace. A report is undefined if the server has none. */
+async function readReports(get: Get, namespaces: string[]): Promise<Map<string, Partial<RouteReport> | undefined>> {
+  const reports = new Map<string, Partial<RouteReport> | undefined>();
+  const read = async (namespace: string): Promise<void> => {
+    const report = await get(`${ROUTE_REPORT_PATH}?${new URLSearchParams({ namespace })}`, true);
+    reports.set(namespace, report as Partial<RouteReport> | undefined);
+  };
+  for (let at = 0; at < namespaces.length && reports.size === at; at += REPORTS_AT_ONCE)
+    await Promise.allSettled(namespaces.slice(at, at + REPORTS_AT_ONCE).map(read));
+  // The server may lack the memory for several large tables, so after a failure the rest go one by one.
+  for (const namespace of namespaces) if (!reports.has(namespace)) await read(namespace);
+  return reports;
+}
+
 /** Asks the server once for each namespace of `listed`. `unserved` has the routes of which it says nothing. */
 export async function reviewRoutes(
   get: Get,
   listed: readonly Listed[],
 ): Promise<Routes & { unserved: (Listed & { isAnswered: boolean })[] }> {
   const found: Awaited<ReturnType<typeof reviewRoutes>> = { ingresses: [], warnings: [], entries: [], unserved: [] };
+  const mayBeServed = listed.filter(({ kind }) => kind === 'HTTPRoute' || kind === 'Gateway');
+  const reports = await readReports(get, [...new Set(mayBeServed.map(({ namespace }) => namespace))]);
   for (const [namespace, all] of Map.groupBy(listed, (one) => one.namespace)) {
-    const mayBeServed = all.some(({ kind }) => kind === 'HTTPRoute' || kind === 'Gateway');
-    const path = `${ROUTE_REPORT_PATH}?${new URLSearchParams({ namespace })}`;
-    const report = mayBeServed ? ((await get(path, true)) as Partial<RouteReport> | undefined) : undefined;
+    const report = reports.get(namespace);
     const remaining = new Map(all.map((one) => [labelOf(one), one]));
     for (const entry of report?.entries ?? []) {
       const subject = { kind: entry.kind, namespace, name: entry.name };

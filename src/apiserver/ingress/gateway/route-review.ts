@@ -187,6 +187,22 @@ export const parentNamespacesOf = (route: KubeObject): string[] => [
   ...new Set(parentRefsOf(route).map(({ namespace }) => namespace ?? route.metadata.namespace!)),
 ];
 
+/** The namespaces whose tables have the route. It reads only their Gateways. */
+export async function homesOf(source: ReviewSource, route: KubeObject): Promise<string[]> {
+  const [spec, homes] = [{ ...identityOf(route), hosts: hostsOf(route) }, [] as string[]];
+  for (const [home, refs] of Map.groupBy(parentRefsOf(route), ({ namespace }) => namespace ?? spec.namespace)) {
+    const parents = await source.parents(home);
+    if (isProblem(parents)) continue;
+    const isAttached = (ref: ParentRef): boolean => {
+      const gateway = parentNamed(parents, ref.name);
+      return gateway !== undefined && Array.isArray(attachTo(parents, gateway, ref, spec));
+    };
+    if (refs.some(isAttached)) homes.push(home);
+  }
+  // As in a review, its own namespace comes last.
+  return homes.sort((a, b) => Number(a === spec.namespace) - Number(b === spec.namespace));
+}
+
 export async function reviewRoutes(
   source: ReviewSource,
   namespace: string,
