@@ -17,6 +17,7 @@ import {
   WEBHOOK_PROBES_PATH,
   WEBHOOKS_PATH,
 } from '../../machinery/meta/probes.ts';
+import { someNames } from '../../util/some-names.ts';
 import { MAX_CAUSES } from './events.ts';
 import { type Clock, type Finding, type Judgement, labelOf, type Subject, worstOf } from './findings.ts';
 import type { Get } from './read.ts';
@@ -26,6 +27,8 @@ import { type Reached, type Reference, type Services, targetProblem } from './se
 const WARM_UP_MS = 15_000;
 const MAX_PROBED = 200;
 const PROBES_AT_ONCE = 8;
+const NO_EXAMPLE =
+  'no GET was found that leads there, as for the path /[0-9]+, or the object has more than 10 backends. Try it yourself';
 /** AWS's controller takes such a backend from an annotation. */
 const FROM_ANNOTATION = 'use-annotation';
 
@@ -43,7 +46,10 @@ export interface EntryPoint extends Subject {
   unavailable?: string;
 }
 
-/** The probes that have passed, with the versions of what they reached. These are not repeated. */
+/**
+ * The probes that have passed, with the versions of what they reached, and then the Services that they did not reach, each
+ * after a space. These probes are not repeated.
+ */
 export type Passed = Map<string, string>;
 
 export interface EntryVerdict {
@@ -139,35 +145,40 @@ class Follower {
     return { state, causes: [line, ...(hint ? [lineOf(hint)] : [])] };
   }
 
-  skip({ kind, namespace, name }: EntryPoint, why: string): void {
+  skip({ kind, namespace, name }: EntryPoint, why: string, to = ''): void {
     this.verdict.warnings.push({
       kind,
       namespace,
       name,
       reason: 'NotRequested',
-      message: `no request was sent, because ${why}`,
+      message: `no request was sent${to}, because ${why}`,
     });
   }
 
   async request(entry: EntryPoint, real: Reached[]): Promise<Judgement[]> {
     const version = [entry.version, ...real.flatMap(({ slices }) => slices.map((one) => one.version))].join();
-    const isKnown = this.#passedBefore.get(entry.probe!) === version;
+    const [before, ...missedBefore] = this.#passedBefore.get(entry.probe!)?.split(' ') ?? [];
+    const isKnown = before === version;
     const response = isKnown ? {} : ((await this.#get(entry.probe!, true)) as Partial<Probes> | undefined);
     if (response === undefined) {
       this.skip(entry, 'you may not get this object, or the server is of release 0.4.0');
       return [];
     }
     const judgements: Judgement[] = [];
+    const missed = new Set(isKnown ? missedBefore : entry.isAtEdge ? real.map(({ service }) => idOf(service)) : []);
     for (const probe of response.probes ?? []) {
       const id = probe.service.includes('/') ? probe.service : idOf({ ...entry, name: probe.service });
+      missed.delete(id);
       const reached = real.find(({ service }) => idOf(service) === id) ?? real[0]!;
       if (isFailedProbe(probe)) judgements.push(await this.unanswered(probeLine(probe), reached));
       else if (probe.status === 429 && probe.message)
         judgements.push({ state: 'starting', causes: [probeLine(probe)] });
     }
     if (judgements.length > 0) this.#clock.needsPolling = true;
-    else this.verdict.passed.set(entry.probe!, version);
-    for (const { service } of real) this.verdict.settled.add(idOf(service));
+    else this.verdict.passed.set(entry.probe!, [version, ...missed].join(' '));
+    for (const { service } of real) if (!missed.has(idOf(service))) this.verdict.settled.add(idOf(service));
+    const names = [...missed].map((id) => (id.startsWith(`${entry.namespace}/`) ? id.split('/')[1]! : id));
+    if (names.length > 0) this.skip(entry, NO_EXAMPLE, ` to the Service ${someNames(names, MAX_CAUSES)}`);
     return judgements;
   }
 }

@@ -68,6 +68,19 @@ test('a URL that could not be requested is not passed in silence', async () => {
   expect(warnings).toMatchObject([{ name: 'web', reason: 'NotRequested' }]);
 });
 
+test('a backend that gets no request is named, also when the others are not requested again', async () => {
+  const { edge, get } = await served();
+  await edge.call('PATCH', '/apis/networking.k8s.io/v1/namespaces/default/ingresses/web', {
+    metadata: { annotations: { 'nginx.ingress.kubernetes.io/use-regex': 'true' } },
+    spec: { rules: [rule('', '/', '/[0-9]+ ImplementationSpecific api')] },
+  });
+  const passed = new Map<string, string>();
+  const message = expect.stringContaining('no request was sent to the Service api, because no GET was found');
+  for (let round = 0; round < 2; round++)
+    expect((await readReport(get, { passed })).warnings).toMatchObject([{ name: 'web', message }]);
+  expect(edge.deliveries).toHaveLength(1);
+});
+
 test('a command that polls requests a URL only until it has passed', async () => {
   const { edge, get } = await served();
   await edge.ingress('other', { spec: { ingressClassName: 'nginx' } });

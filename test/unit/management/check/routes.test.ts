@@ -11,6 +11,7 @@ import { INGRESS_STATE_PATH } from '../../../../src/machinery/meta/ingress.ts';
 import { INGRESS_PROBES_PATH } from '../../../../src/machinery/meta/probes.ts';
 import { INGRESSES_PATH } from '../../../../src/management/check/ingresses.ts';
 import { readIngressReport, readReport } from '../../../../src/management/check/report.ts';
+import { reviewRoutes, summarizeListed } from '../../../../src/management/check/routes.ts';
 
 const API = `/apis/${GATEWAY_GROUP}`;
 const [SERVICES, SLICES] = ['/api/v1/services', '/apis/discovery.k8s.io/v1/endpointslices'];
@@ -166,7 +167,7 @@ test('the report of one namespace follows a route into another, or says that it 
     ...installed('v1', { HTTPRoute: [object('web')] }, '/namespaces/a'),
     ...lists('a', '10.1.0.7'),
     [ROUTE_REPORT_PATH]: { entries: [entry('HTTPRoute', 'web', { backends })] },
-    [INGRESS_PROBES_PATH]: { probes: [] },
+    [INGRESS_PROBES_PATH]: { probes: ['web', 'b/web'].map((service) => ({ service, url: '', status: 200 })) },
   };
   const report = (more: object) => readReport(server({ ...own, ...more }).get, { namespace: 'a' });
   expect(await report(lists('b', '10.1.0.8'))).toMatchObject({ notReady: [], warnings: [] });
@@ -177,4 +178,22 @@ test('the report of one namespace follows a route into another, or says that it 
     notReady: [],
     warnings: [{ kind: 'HTTPRoute', reason: 'NotFollowed', message: expect.stringContaining('b/web') }],
   });
+});
+
+test.each([
+  [Infinity, 6, 12],
+  [1, 6, 17],
+])('a server that takes %d reviews at once is asked for %d at once, and %d times', async (room, ...expected) => {
+  const listed = [...'abcdefghijkl'].map((namespace) => summarizeListed('HTTPRoute', object('web', '', { namespace })));
+  let [running, most, calls] = [0, 0, 0];
+  const get = async () => {
+    [most, calls] = [Math.max(most, ++running), calls + 1];
+    const isRefused = running > room;
+    await Promise.resolve();
+    running--;
+    if (isRefused) throw new Error('429');
+    return { entries: [entry('HTTPRoute', 'web')] };
+  };
+  const { ingresses } = await reviewRoutes(get, listed);
+  expect([ingresses.map(({ namespace }) => namespace).join(''), most, calls]).toEqual(['abcdefghijkl', ...expected]);
 });
