@@ -12,6 +12,8 @@ const [ALWAYS, AS_LITERAL, AS_PATTERN] = ['a', 'l', 'p'];
 
 /** Each host has its own copy of a key. */
 const MAX_KEY_LENGTH = 128;
+/** The memory of a key with its nodes and its list, and of the maps for a condition. */
+const [KEY_BYTES, CONDITION_BYTES] = [500, 600];
 
 /** The items whose paths begin alike. */
 interface Bucket<T> {
@@ -54,6 +56,8 @@ function* itemsIn<T>({ plain, keyed }: Bucket<T>, values: Values): Generator<T, 
 }
 
 export class RouteIndex<T> {
+  /** Estimated memory, without the items. */
+  bytes = 0;
   readonly #tree = new PrefixTree<Bucket<T>>();
 
   /** Without a route, the item is a candidate for every request. */
@@ -61,7 +65,8 @@ export class RouteIndex<T> {
     spend(route?.path.length ?? 0);
     for (const key of keysOf(route)) {
       const bucket = this.#tree.obtain(key, () => ({ plain: [] }));
-      listFor(bucket, route).push(item);
+      const list = listFor(bucket, route);
+      this.bytes += list.push(item) > 1 ? 16 : KEY_BYTES + key.length + (list === bucket.plain ? 0 : CONDITION_BYTES);
     }
   }
 

@@ -3,7 +3,6 @@
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
 import type { Keyspace, Revision } from '../../protocol/storage/keyspace.ts';
-import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { sum } from '../../util/counts.ts';
 import { newMeter, spend } from '../../util/work-meter.ts';
 import type { Config } from '../config/index.ts';
@@ -19,13 +18,12 @@ import { emptyRules, type Site } from './rules.ts';
 import { readServices, SLICES } from './service-records.ts';
 import { ITEM_BYTES, type ServicePort, type Services } from './services.ts';
 import { readTable, type Table } from './table.ts';
+import { TableCache } from './table-cache.ts';
+import { bytesOfPods, bytesOfTable } from './table-size.ts';
 
 const NAMESPACES = '/registry/namespaces/';
-const CACHE_BYTES = 8 << 20;
 const ENTRY_BYTES = 2_000;
-/** For the index of each route, and for each host and guard. */
-const INDEX_BYTES = 500;
-/** The sites, paths, ports and endpoints of a namespace, which then fit in the cache. */
+/** The sites, paths, ports and endpoints of a namespace. */
 const MAX_ITEMS = 30_000;
 /** A read that ends at the limit on bytes counts as this much work. */
 const OVERSIZED_STEPS = 20_000_000;
@@ -83,20 +81,13 @@ function bytesOf(value: NamespaceRoutes | Namespaces | undefined): number {
   return sizes.get(value)!;
 }
 
-function estimateOf(value: NamespaceRoutes): number {
-  const hostPorts = sum(value.pods.values().map((pod) => pod.hostPorts?.length ?? 0));
-  const others = value.pods.size + value.canaries.size + value.redirectHosts.size + value.sources.length;
-  const guards = [value, ...value.listeners].flatMap((scope) => [...scope.guards.byHost.values()]);
-  const indexed = routeCountOf(value) + value.sites.size + sum(guards.map(({ groups }) => 1 + groups.size));
-  const labels = sum(value.services.values().map((service) => JSON.stringify(service.labels).length));
-  return ITEM_BYTES * (itemsIn(value) + others) + INDEX_BYTES * indexed + 8 * hostPorts + labels + value.textBytes;
-}
+const estimateOf = (value: NamespaceRoutes): number =>
+  bytesOfTable(value) + bytesOfPods(value) + ITEM_BYTES * (value.sources.length + value.slices.length);
 
 const isOfSlices = ({ query }: Listing): boolean => query.prefix.startsWith(SLICES);
 
-/** An entry that the cache refused would be read for every request. */
-const cache = new BudgetedCache<string, { last: NamespaceRoutes | Namespaces | undefined }>(CACHE_BYTES, ({ last }) =>
-  Math.min(CACHE_BYTES, ENTRY_BYTES + bytesOf(last)),
+const cache = new TableCache<{ last: NamespaceRoutes | Namespaces | undefined }>(
+  ({ last }) => ENTRY_BYTES + bytesOf(last),
 );
 
 const refused = (namespace: string, refusal: Page): NamespaceRoutes => ({

@@ -20,8 +20,12 @@ import { ITEM_BYTES, type Services } from './services.ts';
 
 /** For each route without a host that a canary is merged into. */
 const PRIMARY_BYTES = 40;
+/** For the options of an Ingress, besides their text. */
+const PLAN_BYTES = 500;
 /** The memory of what is read from an HTTPRoute, for each character of its spec. */
 const SPEC_COPIES = 3;
+/** A rule takes as much memory as this many backends, also if its spec is empty. */
+const RULE_ITEMS = 2;
 const TOO_MUCH = `they exceed ${MAX_RULES} hosts and paths, or ${MAX_ROUTE_BYTES >> 20} MiB with their Services, EndpointSlices and policies, or have too many backends, endpoints or annotations`;
 
 export interface Table extends Rules {
@@ -70,7 +74,7 @@ function planIngresses(
   for (const one of ingresses) {
     const plan = plans.get(one.metadata.name!)!;
     addIngress(rules, uid, one, plan, outcomes.get(one.metadata.name!));
-    textBytes += JSON.stringify(plan.options).length + sum(plan.routes.map(({ path }) => path.length));
+    textBytes += PLAN_BYTES + 2 * JSON.stringify(plan.options).length + sum(plan.routes.map(({ path }) => path.length));
   }
   spend(steps - Math.max(0, meter.steps));
   return { rules, textBytes, plans };
@@ -108,8 +112,8 @@ async function compile(
     const room = MAX_RULES - sum(ingresses.map(ruleCountOf));
     const placed = placeRoutes(rules, uid, attached, { ...references, services }, room);
     const hasSeveralNames = new Set(rules.labels.values().flatMap((labels) => labels.values())).size > 1;
-    const backends = sum(specs.flatMap((spec) => spec.rules.map((rule) => rule.backends.length)));
-    const routeBytes = SPEC_COPIES * attached.bytes + ITEM_BYTES * backends;
+    const parts = sum(specs.flatMap((spec) => spec.rules.map((rule) => RULE_ITEMS + rule.backends.length)));
+    const routeBytes = SPEC_COPIES * attached.bytes + ITEM_BYTES * parts;
     const table = { ...rules, namespace, named, services, hasSeveralNames, textBytes: textBytes + routeBytes };
     return { table, attached, placed, plans };
   });

@@ -4,11 +4,13 @@ import { Budget } from '../../../../../src/apiserver/ingress/budgets.ts';
 import { kindsOf } from '../../../../../src/apiserver/ingress/gateway/kinds.ts';
 import { capturesOf, matchesWhole, requiredStartOf } from '../../../../../src/apiserver/ingress/patterns.ts';
 import { RecordReader } from '../../../../../src/apiserver/ingress/route-records.ts';
+import { Routes } from '../../../../../src/apiserver/ingress/routes.ts';
 import { readTable } from '../../../../../src/apiserver/ingress/table.ts';
 import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
 import type { TenantUid } from '../../../../../src/machinery/api/identity.ts';
 import { encodeStored } from '../../../../../src/machinery/codec/stored.ts';
 import { GATEWAY_GROUP, ROUTE_REPORT_PATH } from '../../../../../src/machinery/meta/gateway.ts';
+import { INGRESS_PROBES_PATH } from '../../../../../src/machinery/meta/probes.ts';
 import { PLAIN_META } from '../../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../../src/util/memory-budget.ts';
 import { PrefixTree } from '../../../../../src/util/prefix-tree.ts';
@@ -250,4 +252,24 @@ test('a review that finds no memory is left out with a warning, and its write su
   using _full = vi.spyOn(isolateMemory, 'canGrow').mockReturnValue(false);
   expect(await create('second')).toContain('too busy to check');
   expect((await routes.edge.app.call('GET', `${ROUTE_REPORT_PATH}?namespace=default`)).status).toBe(429);
+});
+
+test("a route's probe uses the edge's table, and reads no other route", async () => {
+  const routes = await RouteEdge.start();
+  const { url } = await routes.route('web');
+  await store(routes, 'HTTPRoute', [{ spec: {} }]);
+  await routes.reached(url);
+  using list = vi.spyOn(routes.edge.app.keyspace, 'list');
+  const { body } = await routes.edge.call('GET', `${INGRESS_PROBES_PATH}?kind=HTTPRoute&namespace=default&name=web`);
+  const read = list.mock.settledResults.flatMap(({ value }) => value.records);
+  expect([body.probes, read]).toEqual([[{ service: 'web', url: `${url}/`, status: 200 }], []]);
+});
+
+test('a route cannot have its probe read the table of a namespace that does not admit it', async () => {
+  const routes = await RouteEdge.start();
+  await routes.edge.namespace('team');
+  await routes.route('web', { namespace: 'team', parentRefs: [{ name: 'gunwale', namespace: 'default' }] });
+  using of = vi.spyOn(Routes.prototype, 'of');
+  const { body } = await routes.edge.call('GET', `${INGRESS_PROBES_PATH}?kind=HTTPRoute&namespace=team&name=web`);
+  expect([body.probes, of.mock.calls]).toEqual([[], []]);
 });

@@ -1,0 +1,16 @@
+import { expect, test } from 'vitest';
+import { CACHE_BYTES, TableCache } from '../../../../src/apiserver/ingress/table-cache.ts';
+import { isolateMemory } from '../../../../src/util/memory-budget.ts';
+
+test('one table that is too large for the cache is kept beside the others, and counts in full', () => {
+  const [cache, before] = [new TableCache<number>((bytes) => bytes), isolateMemory.usage.cached];
+  const state = () => [['names', 'a', 'b'].filter((key) => cache.get(key)), isolateMemory.usage.cached - before];
+  cache.set('names', 1);
+  cache.set('a', 1);
+  cache.set('a', 2 * CACHE_BYTES);
+  expect(state()).toEqual([['names', 'a'], 2 * CACHE_BYTES + 1]);
+  cache.set('b', CACHE_BYTES);
+  expect(state()).toEqual([['names', 'b'], CACHE_BYTES + 1]);
+  cache.set('b', 1);
+  expect(state()).toEqual([['names', 'b'], 2]);
+});
