@@ -16,7 +16,7 @@ import { Loaded, Notice } from './components/states.tsx';
 import { type Tab, Tabs } from './components/tabs.tsx';
 import { Expiry } from './components/values.tsx';
 import { EventsPage } from './contents/events.tsx';
-import { INGRESSES, isIngresses } from './contents/ingresses.tsx';
+import { INGRESSES, servedKindOf } from './contents/ingresses.tsx';
 import { Nodes } from './contents/nodes.tsx';
 import { OverviewPage } from './contents/overview.tsx';
 import { ResourceIndex } from './contents/resource-index.tsx';
@@ -128,8 +128,8 @@ function Sections({ access, name, path }: Props): VNode {
     ...(access.system ? [tab('credentials', 'Credentials')] : []),
   ];
   const isWorkload = object !== undefined && WORKLOADS.some((one) => one.group === group && one.resource === resource);
-  const hasOwnTab = (group === 'core' && resource === 'pods') || isIngresses({ group, resource });
-  const current = hasOwnTab ? resource! : isWorkload ? 'workloads' : section;
+  const ownTab = group === 'core' && resource === 'pods' ? 'pods' : servedKindOf({ group, resource }) && 'ingresses';
+  const current = ownTab ?? (isWorkload ? 'workloads' : section);
   const content = (): VNode => {
     if (section === 'overview') return <OverviewPage access={access} api={api} />;
     if (section === 'replicas') return <ReplicasPage access={access} name={name} />;

@@ -1,5 +1,6 @@
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { BARE_DEFINITIONS, CRDS, gateway, httpRoute } from '../support/bare-routes.ts';
 import { audit, link, row, sees, visit } from './browser.ts';
 import { grant, startServer } from './server.ts';
@@ -73,4 +74,22 @@ test("the command's links open a route and a Gateway, and a bare name finds the 
     await page.goto(await server.run('cluster', 'link', 'shop', name));
     expect((await page.goto(target))!.status(), name).toBe(404);
   }
+});
+
+test('the tab for Ingresses leads to routes, and links work with CRDs that have no v1', async () => {
+  const old = await server.create('old', '--ingress=private');
+  const inBeta = <T>(value: T): T =>
+    JSON.parse(JSON.stringify(value).replace(/(?<=k8s\.io\/|"name":")v1(?=[/"])/g, 'v1beta1'));
+  const beta = (one: JsonObject) => ({ ...inBeta(one), apiVersion: one.apiVersion });
+  for (const one of BARE_DEFINITIONS) await old.json('POST', CRDS, beta(one));
+  await expect.poll(() => old.json('POST', ...inBeta(httpRoute('web', ELSEWHERE)))).toBeDefined();
+  const { page, expectErrors } = await visit(await server.link('--cluster=old'));
+  expectErrors(/404/);
+  await page.getByRole('region', { name: 'URLs' }).getByRole('link', { name: 'web', exact: true }).click();
+  await page.getByRole('region', { name: 'YAML' }).getByText('v1beta1').first().waitFor();
+  await link(page, 'Ingresses').click();
+  await link(page, 'See the HTTPRoutes').click();
+  await row(page, 'web').waitFor();
+  expect(await link(page, 'Ingresses').getAttribute('aria-current')).toBe('page');
+  await audit(page, 'routes-beta');
 });

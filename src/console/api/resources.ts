@@ -1,7 +1,7 @@
 /** Discovery, and the API paths and console links of resources. */
 import type { ObjectMeta } from '../../machinery/api/object.ts';
 import { href, type Query } from '../route.ts';
-import { type Api, ApiError, pathOf } from './client.ts';
+import { type Api, ApiError, hasStatus, pathOf } from './client.ts';
 
 const DISCOVERY = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
 
@@ -74,10 +74,17 @@ export async function discover(api: Api, signal: AbortSignal): Promise<ResourceT
   return [...types.values()];
 }
 
-export async function describe(api: Api, ref: ResourceRef, signal: AbortSignal): Promise<ResourceType> {
+async function describeVersion(api: Api, ref: ResourceRef, signal: AbortSignal): Promise<ResourceType> {
   type Listed = { resources?: { name: string; kind: string; namespaced: boolean; shortNames?: string[] }[] };
   const { resources } = await api.json<Listed>(pathOf(...rootOf(ref)), { signal });
   const found = resources?.find(({ name }) => name === ref.resource && !name.includes('/'));
   if (found === undefined) throw new ApiError(404, `${apiVersionOf(ref)} has no resource "${ref.resource}".`);
   return { ...ref, kind: found.kind, namespaced: found.namespaced, shortNames: found.shortNames ?? [] };
 }
+
+/** A link cannot know which versions a CRD has, so one that is not served stands for the preferred version. */
+export const describe: typeof describeVersion = (api, ref, signal) =>
+  describeVersion(api, ref, signal).catch(async (error: unknown) => {
+    const served = hasStatus(error, 404) ? await discover(api, signal) : [];
+    return served.find((one) => qualifiedName(one) === qualifiedName(ref)) ?? Promise.reject(error);
+  });

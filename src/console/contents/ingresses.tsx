@@ -22,7 +22,14 @@ import type { Access } from '../access.ts';
 import { type Api, hasStatus } from '../api/client.ts';
 import { keyOf, liveList } from '../api/live.ts';
 import { liveReport } from '../api/report.ts';
-import { collectionPath, objectHref, qualifiedName, type ResourceRef, type ResourceType } from '../api/resources.ts';
+import {
+  collectionPath,
+  discover,
+  listHref,
+  objectHref,
+  type ResourceRef,
+  type ResourceType,
+} from '../api/resources.ts';
 import { once, useSource } from '../api/subscription.ts';
 import { NoMatch, searched, Truncated } from '../components/search.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
@@ -41,11 +48,24 @@ export const SERVED: Record<ServedKind, ResourceRef> = {
 /** Short, because the link may outlive a session that is revoked. */
 const LINK_SECONDS = 3600;
 
-export const isIngresses = ({ group, resource }: Partial<ResourceRef>): boolean =>
-  group === INGRESSES.group && resource === INGRESSES.resource;
+export const servedKindOf = ({ group, resource }: Partial<ResourceRef>): ServedKind | undefined =>
+  SERVED_KINDS.find((kind) => SERVED[kind].group === group && SERVED[kind].resource === resource);
 
-export const servedKindOf = (type: ResourceRef): ServedKind | undefined =>
-  SERVED_KINDS.find((kind) => qualifiedName(SERVED[kind]) === qualifiedName(type));
+/** Leads to the lists of the other kinds, if the cluster has them. */
+export function OtherKinds({ api, kind, namespace }: Pick<Props, 'api' | 'kind' | 'namespace'>): VNode {
+  const { value: types = [] } = useSource(() => once((signal) => discover(api, signal)), [api]);
+  return (
+    <>
+      {types
+        .filter((type) => (servedKindOf(type) ?? kind) !== kind)
+        .map((type) => (
+          <a key={type.kind} href={listHref(api, type, { namespace })}>
+            See the {type.kind === 'Ingress' ? 'Ingresses' : `${type.kind}s`}
+          </a>
+        ))}
+    </>
+  );
+}
 
 interface Props {
   access: Access;

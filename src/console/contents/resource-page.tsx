@@ -8,7 +8,7 @@ import { Command, commandLine } from '../components/command.tsx';
 import { Search } from '../components/search.tsx';
 import { Loaded } from '../components/states.tsx';
 import { param } from '../route.ts';
-import { IngressTable, servedKindOf } from './ingresses.tsx';
+import { IngressTable, OtherKinds, servedKindOf } from './ingresses.tsx';
 import { NamespacePicker, namespaceFlags } from './namespace.tsx';
 import { ObjectPage } from './object-page.tsx';
 import { ResourceTable } from './resource-table.tsx';
@@ -35,6 +35,7 @@ export function ResourcePage({ access, api, name, ...ref }: Props): VNode {
             <div class="subheading">
               <h2>{type.kind}</h2>
               <span class="muted">{apiVersionOf(type)}</span>
+              {kind && <OtherKinds api={api} kind={kind} namespace={namespace} />}
               <Command
                 text={commandLine('kubectl', 'get', qualifiedName(type), ...(type.namespaced ? namespaceFlags() : []))}
               />
