@@ -3,6 +3,8 @@ import type { Guard } from '../guards.ts';
 const PROTECTIONS = 'test/unit/apiserver/ingress/gateway/protections.guards.test.ts';
 const ACCESS = 'test/unit/apiserver/ingress/gateway/access.guards.test.ts';
 const BOUNDS = 'test/unit/apiserver/ingress/gateway/bounds.guards.test.ts';
+const NEIGHBORS = 'test/unit/apiserver/ingress/neighbors.guards.test.ts';
+const CACHE = 'test/unit/apiserver/ingress/table-cache.guards.test.ts';
 
 export const guards: Guard[] = [
   {
@@ -375,5 +377,54 @@ export const guards: Guard[] = [
     find: '!isForController(key) && FOR_LOAD_BALANCER.test(key)',
     replace: 'false',
     test: `${PROTECTIONS} > service-type closes a Gateway, and only the Gateway can waive it`,
+  },
+  {
+    guard: 'a write reads only its neighbors',
+    file: 'src/apiserver/ingress/neighbors.ts',
+    find: '<= FEW_OBJECTS)',
+    replace: '> 0)',
+    test: `${NEIGHBORS} > a write does not read the routes with other hosts`,
+  },
+  {
+    guard: 'a changed object gets a new footprint',
+    file: 'src/apiserver/ingress/neighbors.ts',
+    find: 'entry?.modRevision === modRevision',
+    replace: 'entry !== undefined',
+    test: `${NEIGHBORS} > a write sees what its neighbors and their Services have become`,
+  },
+  {
+    guard: "a neighbor's Service can protect its whole host",
+    file: 'src/apiserver/ingress/neighbors.ts',
+    find: '(await hasWideService(search, near))',
+    replace: 'false',
+    test: `${NEIGHBORS} > a write sees what its neighbors and their Services have become`,
+  },
+  {
+    guard: "a cluster's footprints are its own",
+    file: 'src/apiserver/ingress/gateway/review-source.ts',
+    find: 'uid: config.tenant.uid',
+    replace: "uid: ''",
+    test: `${NEIGHBORS} > two clusters with the same keys and revisions do not share what is known of their objects`,
+  },
+  {
+    guard: 'objects that a write does not read count for its limits',
+    file: 'src/apiserver/ingress/neighbors.ts',
+    find: 'if (mayExceedLimits(',
+    replace: 'if (false && mayExceedLimits(',
+    test: `${NEIGHBORS} > a write is warned of a limit that the objects which it does not read fill`,
+  },
+  {
+    guard: 'only one table beyond the cache is kept',
+    file: 'src/apiserver/ingress/table-cache.ts',
+    find: 'this.#large.delete(this.#largeKey);',
+    replace: '',
+    test: `${CACHE} > one table that is too large for the cache is kept beside the others, and counts in full`,
+  },
+  {
+    guard: 'a probe reads no table that does not admit its route',
+    file: 'src/apiserver/ingress/gateway/route-review.ts',
+    find: 'refs.some(isAttached)',
+    replace: 'true',
+    test: `${BOUNDS} > a route cannot have its probe read the table of a namespace that does not admit it`,
   },
 ];

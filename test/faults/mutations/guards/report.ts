@@ -21,7 +21,7 @@ export const guards: Guard[] = [
   {
     guard: 'a request that has passed is not repeated',
     file: 'src/management/check/entry-points.ts',
-    find: 'this.#passedBefore.get(entry.probe!) === version',
+    find: 'before === version',
     replace: 'false',
     test: `${REQUESTS} > a command that polls requests a URL only until it has passed`,
   },
