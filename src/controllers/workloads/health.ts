@@ -3,13 +3,14 @@ import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { isServed } from '../../apiserver/config/served-apis.ts';
 import { type PodHealth, podHealthOf } from '../../apiserver/resources/health/pods.ts';
 import { type WorkloadHealth, workloadHealthOf } from '../../apiserver/resources/health/workloads.ts';
-import { countWork, FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
+import { countWork, EXPOSED, FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { GATEWAY_GROUP, ownParentsOf } from '../../machinery/meta/gateway.ts';
 import {
   type EntryPoint,
   entryOfApi,
+  entryOfBalancer,
   entryOfIngress,
   judgeEntryPoints,
   type Passed,
@@ -112,6 +113,7 @@ async function ofEntryPoints(
   const entries = [
     ...(await summaries(cluster, ingresses, entryOfIngress)),
     ...(await routeEntries(cluster, get)),
+    ...(await summaries(cluster, core('services'), entryOfBalancer, { term: EXPOSED })),
     ...(await readWebhooks(get)),
     ...(await summaries(cluster, apiServices, entryOfApi)),
   ];

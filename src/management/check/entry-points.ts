@@ -1,7 +1,8 @@
-/** Judges what takes requests for a Service: Ingresses, HTTPRoutes, webhooks and aggregated APIs. */
+/** Judges what takes requests for a Service: Ingresses, HTTPRoutes, load balancers, webhooks and aggregated APIs. */
 import { reachableBackends } from '../../apiserver/ingress/reachable.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
+import { isExposedBalancer } from '../../apiserver/resources/health/balancers.ts';
 import { lineOf, type Problem } from '../../apiserver/resources/pod-warnings.ts';
 import { conditionWith, describeProblem } from '../../apiserver/resources/readiness.ts';
 import { aggregatedVersion } from '../../machinery/api/api-service.ts';
@@ -21,7 +22,7 @@ import { someNames } from '../../util/some-names.ts';
 import { MAX_CAUSES } from './events.ts';
 import { type Clock, type Finding, type Judgement, labelOf, type Subject, worstOf } from './findings.ts';
 import type { Get } from './read.ts';
-import { type Reached, type Reference, type Services, targetProblem } from './services.ts';
+import { type Reached, type Reference, type Services, summarizeService, targetProblem } from './services.ts';
 
 /** A pod without a readiness probe is ready before its program listens. */
 const WARM_UP_MS = 15_000;
@@ -73,6 +74,16 @@ export function entryOfIngress(ingress: KubeObject): EntryPoint | undefined {
     version: text(ingress.metadata.resourceVersion),
   };
   return backends.length === 0 ? undefined : { kind: 'Ingress', namespace, name, backends, ...atEdge };
+}
+
+/** Undefined for other Services, and for one without a TCP port. */
+export function entryOfBalancer(service: KubeObject): EntryPoint | undefined {
+  if (!isExposedBalancer(service)) return undefined;
+  const { namespace, name, ports } = summarizeService(service);
+  const backends = ports.flatMap(({ protocol, number }) =>
+    protocol === 'TCP' ? { namespace, name, port: number } : [],
+  );
+  return backends.length === 0 ? undefined : { kind: 'Service', namespace, name, backends };
 }
 
 /** Undefined for one that is available, which proves every link. */
@@ -135,6 +146,15 @@ class Follower {
     return { missing, real };
   }
 
+  /** A load balancer may have a spare port. */
+  async leadsNowhere({ backends }: EntryPoint): Promise<boolean> {
+    for (const backend of backends) {
+      const found = await this.#services.follow(backend);
+      if (found === 'external' || !('reason' in found)) return false;
+    }
+    return true;
+  }
+
   /** Every link is there, but the request has failed. */
   async unanswered(line: string, { service, port }: Reached): Promise<Judgement> {
     const selected = await this.#services.selectedBy(service);
@@ -193,8 +213,10 @@ export async function judgeEntryPoints(
   const follower = new Follower(get, services, clock, passedBefore);
   const judged = new Map<string, [Subject, Judgement[]]>();
   const due: (() => Promise<unknown>)[] = [];
+  const behindOthers = new Set(entries.flatMap(({ kind, backends }) => (kind === 'Service' ? [] : backends.map(idOf))));
   for (const entry of entries) {
     const { kind, namespace, name } = entry;
+    if (kind === 'Service' && (behindOthers.has(idOf(entry)) || !(await follower.leadsNowhere(entry)))) continue;
     if (!judged.has(labelOf(entry))) judged.set(labelOf(entry), [{ kind, namespace, name }, []]);
     const [[, judgements], { missing, real }] = [judged.get(labelOf(entry))!, await follower.links(entry)];
     judgements.push(...missing);

@@ -39,12 +39,13 @@ const NOUNS = {
   workload: 'workloads',
   Ingress: 'Ingresses',
   HTTPRoute: 'HTTPRoutes',
+  Service: 'Services',
   webhook: 'webhooks',
   API: 'APIs',
 } as const;
 
 function nounOf({ kind, namespace }: Subject): keyof typeof NOUNS {
-  if (namespace !== '') return kind === 'Ingress' || kind === 'HTTPRoute' ? kind : 'workload';
+  if (namespace !== '') return kind === 'Ingress' || kind === 'HTTPRoute' || kind === 'Service' ? kind : 'workload';
   return kind === 'APIService' ? 'API' : 'webhook';
 }
 

@@ -12,6 +12,7 @@ import { isSimulatedAddress, SIMULATED_LABEL } from '../../machinery/meta/simula
 import {
   type EntryPoint,
   entryOfApi,
+  entryOfBalancer,
   entryOfIngress,
   judgeEntryPoints,
   type Passed,
@@ -63,7 +64,7 @@ export interface ReportOptions {
   clock?: Clock;
   /** Updated in place, so that a caller that polls requests each URL until it has passed. */
   passed?: Passed;
-  /** Leaves Ingresses, HTTPRoutes, webhooks and aggregated APIs out of the verdict, and so sends them no request. */
+  /** Leaves Ingresses, HTTPRoutes, load balancers, webhooks and aggregated APIs out of the verdict, and so sends them no request. */
   onlyWorkloads?: boolean;
 }
 
@@ -158,18 +159,20 @@ const narrowed =
 interface ListedServices {
   services: Service[] | undefined;
   balancers: Unaddressed[];
+  entries: EntryPoint[];
   /** Undefined if they are too many to keep. */
   whole: KubeObject[] | undefined;
 }
 
 async function readServices(get: Get): Promise<ListedServices> {
-  const [balancers, whole] = [[] as Unaddressed[], [] as KubeObject[]];
+  const [balancers, entries, whole] = [[] as Unaddressed[], [] as EntryPoint[], [] as KubeObject[]];
   const services = await summarizeAll(get, SERVICES, (service) => {
     balancers.push(...[unaddressed(service) ?? []].flat());
+    entries.push(...[entryOfBalancer(service) ?? []].flat());
     if (whole.length < PAGE_OBJECTS) whole.push(service);
     return summarizeService(service);
   });
-  return { services, balancers, whole: whole.length === services?.length ? whole : undefined };
+  return { services, balancers, entries, whole: whole.length === services?.length ? whole : undefined };
 }
 
 interface Beyond extends Pick<Routes, 'entries' | 'warnings'> {
@@ -231,7 +234,7 @@ export async function readReport(everywhere: Get, options: ReportOptions = {}): 
     policyWarnings(optional, nodes),
     readBeyond(everywhere, namespace, follows ? routes.entries : []),
   ]);
-  const followed = follows ? [...entries, ...beyond.entries, ...ofServer] : [];
+  const followed = follows ? [...entries, ...beyond.entries, ...listed.entries, ...ofServer] : [];
   const onDemand = candidatesOnDemand(everywhere);
   const known = new Services(
     [...(services ?? []), ...beyond.services],

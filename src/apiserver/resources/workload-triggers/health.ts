@@ -7,6 +7,7 @@ import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { became, edited, groupKindOf, isNew, statesOf, type Triggered } from '../change.ts';
 import { isTerminal, nodeNameOf } from '../controlled.ts';
+import { isExposedBalancer } from '../health/balancers.ts';
 import { unhandledLabels } from '../health/operated.ts';
 import { podFailsFrom, podStateOf } from '../health/pods.ts';
 import { endsByItself } from '../health/turns.ts';
@@ -16,7 +17,7 @@ import type { Triggers, WorkloadChange } from './types.ts';
 
 /** The index term of the pods and workloads that are failing, or can come to fail without another write. */
 export const FAILING = 'failing';
-/** The index term of the Ingresses, HTTPRoutes, webhooks and aggregated APIs that depend on a Service. */
+/** The index term of the Ingresses, HTTPRoutes, load balancers, webhooks and aggregated APIs that depend on a Service. */
 export const EXPOSED = 'exposed';
 /** Changes within this interval share an item, and so one write in `system`. */
 const BATCH_MS = 5_000;
@@ -53,11 +54,15 @@ const routing = ({ spec = null, status = null, metadata }: KubeObject): JsonValu
   metadata.deletionTimestamp ?? null,
 ];
 
+const balancing = (service: KubeObject): JsonValue | undefined =>
+  isExposedBalancer(service) ? service.spec : undefined;
+
 /** By kind: what the verdict reads of an object, or undefined if it leads to no Service. */
 const ENTRY_POINTS: ReadonlyMap<string, (object: KubeObject) => JsonValue | undefined> = new Map([
   [INGRESS, (one: KubeObject) => (size(at(one, 'status', 'loadBalancer', 'ingress')) > 0 ? routing(one) : undefined)],
   // Its status changes with its problems, also if their cause is another object.
   [HTTP_ROUTE, (one: KubeObject) => (ownParentsOf(one).length > 0 ? routing(one) : undefined)],
+  ['/Service', balancing],
   ['admissionregistration.k8s.io/ValidatingWebhookConfiguration', hookedServices],
   ['admissionregistration.k8s.io/MutatingWebhookConfiguration', hookedServices],
   [
@@ -137,6 +142,10 @@ export const healthTriggers: Triggers = {
   ),
   '/Pod': pod,
   'batch/CronJob': (change) => [edited(change, 'status', 'lastSuccessfulTime') && countIfFailing(change)],
-  '/Service': (change) => [(change.gone || isNew(change) || edited(change, 'spec')) && countIfExposed(change)],
+  '/Service': (change) => [
+    changes(change, balancing)
+      ? count(change)
+      : (change.gone || isNew(change) || edited(change, 'spec')) && countIfExposed(change),
+  ],
   'discovery.k8s.io/EndpointSlice': (change) => [changes(change, readyEndpoints) && countIfExposed(change)],
 };

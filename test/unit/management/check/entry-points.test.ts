@@ -107,6 +107,23 @@ test('Services and policies that do nothing are warned of, with the reason', asy
   expect((await readReport((path) => preview.loops.find(path))).simulated).toBe(true);
 });
 
+test('a load balancer fails if none of its ports leads to a ready pod, and is counted once', async () => {
+  const preview = await Preview.start({ ingress: 'off' });
+  const edit = (spec: object) => preview.api.mergePatch(`${CORE}/services/web`, { spec } as never);
+  const dead = { name: 'dead', port: 81, targetPort: 'www' };
+  await preview.deploy('web');
+  await preview.service('web', { selector: { app: 'wbe' }, type: 'LoadBalancer' });
+  expect(await preview.report()).toMatch(/^Not ready: Service default\/web .*\n {2}NoPodSelected: .*\n$/);
+  await edit({ selector: { app: 'web' }, ports: [dead] });
+  expect(await preview.report()).toMatch(/^Not ready: Service default\/web .*\n {2}TargetPortNotFound/);
+  await edit({ ports: [dead, { name: 'live', port: 80, targetPort: 'http' }] });
+  expect(await preview.report()).toMatch(/^Warning: Service default\/web\n {2}TargetPortNotFound/);
+  await preview.api.mergePatch(`${APPS}/deployments/web`, { spec: { replicas: 0 } });
+  expect(await preview.report(60)).toMatch(/^Not ready: Service.*NoReadyPod/s);
+  await preview.ingress('web');
+  expect((await preview.report()).match(/Not ready: \w+/g)).toEqual(['Not ready: Ingress']);
+});
+
 test('without simulated nodes, a load balancer has no address and nothing is called simulated', async () => {
   const preview = await Preview.start({ simulatedNodes: 0, workloadControllers: true });
   await preview.service('web', { selector: null, type: 'LoadBalancer' });
