@@ -72,9 +72,14 @@ export class Budget extends MemoryShare {
     });
   }
 
-  /** Throws 429 while earlier work has used up the rate. */
+  /** Earlier work has used up the rate. */
+  get isInDebt(): boolean {
+    return WORK_LIMITS.some(({ burst }, level) => this.#debt(level) > burst);
+  }
+
+  /** Throws 429. */
   requireNoDebt(): void {
-    if (WORK_LIMITS.some(({ burst }, level) => this.#debt(level) > burst)) throw overloaded();
+    if (this.isInDebt) throw overloaded();
   }
 
   /** Runs synchronous work against `meter`, and adds its steps to the debt. Throws `exceeded()` if the meter runs out. */

@@ -23,6 +23,8 @@ import { bytesOfPods, bytesOfTable } from './table-size.ts';
 
 const NAMESPACES = '/registry/namespaces/';
 const ENTRY_BYTES = 2_000;
+/** As for a `RecentValue`. */
+const MAX_AGE_MS = 2_000;
 /** The sites, paths, ports and endpoints of a namespace. */
 const MAX_ITEMS = 30_000;
 /** A read that ends at the limit on bytes counts as this much work. */
@@ -73,6 +75,8 @@ function itemsIn(table: Table): number {
   return endpoints + table.sites.size + routeCountOf(table);
 }
 
+/** When each table was last found to be current. */
+const readAt = new WeakMap<object, number>();
 const sizes = new WeakMap<NamespaceRoutes, number>();
 
 function bytesOf(value: NamespaceRoutes | Namespaces | undefined): number {
@@ -130,8 +134,16 @@ export class Routes {
 
   async of(namespace: string, freshness?: 'fresh'): Promise<NamespaceRoutes> {
     const budget = new Budget(this.#deps.config, `namespace/${namespace}`);
+    // Continuous writes to a large table cause debt. That delays the next read, and rejects visits only once it is due.
+    const last = budget.isInDebt && !freshness && cache.get(this.#keyOf(namespace))?.last;
+    if (last && Math.abs(Date.now() - (readAt.get(last) ?? 0)) < MAX_AGE_MS) return last as NamespaceRoutes;
     budget.requireNoDebt();
-    return this.#recent(namespace, (previous) => this.#readRoutes(namespace, previous, budget), freshness);
+    const read = async (previous: NamespaceRoutes | undefined): Promise<NamespaceRoutes> => {
+      const routes = await this.#readRoutes(namespace, previous, budget);
+      if (routes.refusal === undefined) readAt.set(routes, Date.now());
+      return routes;
+    };
+    return this.#recent(namespace, read, freshness);
   }
 
   async isSimulatedNode(name: string): Promise<boolean> {

@@ -427,4 +427,11 @@ export const guards: Guard[] = [
     replace: 'true',
     test: `${BOUNDS} > a route cannot have its probe read the table of a namespace that does not admit it`,
   },
+  {
+    guard: 'a debt does not keep an outdated table in use',
+    file: 'src/apiserver/ingress/routes.ts',
+    find: ' < MAX_AGE_MS',
+    replace: ' < Infinity',
+    test: `${BOUNDS} > a debt from planning rejects visits only once the table is two seconds old`,
+  },
 ];

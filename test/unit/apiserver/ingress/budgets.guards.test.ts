@@ -304,6 +304,7 @@ test('a namespace whose routes are costly to read is read at a limited rate', as
   const edge = await MemoryEdge.start();
   const { url } = await edge.ingress('web');
   await edge.delivered(url);
+  vi.advanceTimersByTime(2_000);
   new Budget(edge.config, 'namespace/default').compute(newMeter(), () => spend(50_000_000), overloaded);
   expect((await edge.visit(url)).status).toBe(429);
   vi.advanceTimersByTime(2_000);

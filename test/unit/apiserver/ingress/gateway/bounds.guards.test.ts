@@ -15,6 +15,7 @@ import { PLAIN_META } from '../../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../../src/util/memory-budget.ts';
 import { PrefixTree } from '../../../../../src/util/prefix-tree.ts';
 import { userRegex } from '../../../../../src/util/user-regex.ts';
+import { newMeter, spend } from '../../../../../src/util/work-meter.ts';
 import { ADMITS_ALL, EXTENSION, listener, on, RouteEdge, ruleOf, to } from '../../../../support/http-routes.ts';
 import { nginxAnnotations } from '../../../../support/ingress.ts';
 import { rule, useHeldClock } from '../../../../support/memory-edge.ts';
@@ -272,4 +273,15 @@ test('a route cannot have its probe read the table of a namespace that does not 
   using of = vi.spyOn(Routes.prototype, 'of');
   const { body } = await routes.edge.call('GET', `${INGRESS_PROBES_PATH}?kind=HTTPRoute&namespace=team&name=web`);
   expect([body.probes, of.mock.calls]).toEqual([[], []]);
+});
+
+test('a debt from planning rejects visits only once the table is two seconds old', async () => {
+  const { edge } = await RouteEdge.start();
+  const { url } = await edge.ingress('web');
+  await edge.delivered(url);
+  const work = () => spend(59_000_000);
+  new Budget(edge.config, 'namespace/default').compute(newMeter(), work, () => expect.unreachable());
+  using list = vi.spyOn(edge.app.keyspace, 'list');
+  const statuses = [await edge.page(url), await edge.page(url)].map((page) => Number.parseInt(page, 10));
+  expect([statuses, list.mock.calls.length, await edge.page(url)]).toEqual([[200, 429], 0, '200 served']);
 });
