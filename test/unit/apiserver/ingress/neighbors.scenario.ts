@@ -34,7 +34,7 @@ const service = fc.oneof(
 );
 const annotations = fc
   .tuple(
-    rarely({}, 2, { 'auth-type': 'basic' }),
+    rarely<object>({}, 2, { 'auth-type': 'basic' }),
     rarely<object>({}, 4, { 'use-regex': 'true' }, { 'rewrite-target': '/$2' }),
     rarely<object>(
       {},
@@ -44,7 +44,7 @@ const annotations = fc
       { 'permanent-redirect': 'https://b.x.test/' },
     ),
   )
-  .map((all) => nginxAnnotations(Object.assign({}, ...all)));
+  .map((all) => nginxAnnotations(Object.fromEntries(all.flatMap((one) => Object.entries(one)))));
 
 const ingressPath = fc
   .tuple(
