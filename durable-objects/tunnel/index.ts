@@ -118,8 +118,11 @@ export class Tunnel extends DurableObject<Bindings> {
     signal.addEventListener('abort', () => stream.reset('context canceled'));
     void stream.sendBody(body);
     const socket = ticket === undefined ? undefined : this.#awaitSocket(ticket, stream);
+    const endsAt = Date.now() + (head.endsInMs ?? Infinity);
     try {
-      return await responseOf(stream, method, socket);
+      const response = await responseOf(stream, method, socket);
+      if (endsAt < Infinity) stream.resetIn(endsAt - Date.now(), 'context deadline exceeded');
+      return response;
     } catch (error) {
       stream.reset('malformed response');
       return broken((error as Error).message);

@@ -6,7 +6,7 @@ import type { IncomingMessage, RequestListener } from 'node:http';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { gzipSync } from 'node:zlib';
+import { createBrotliCompress, createGzip, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { GATEWAY_GROUP } from '../../src/machinery/meta/gateway.ts';
@@ -22,8 +22,11 @@ let [visitor, cluster] = [] as unknown as [Visitor, RigCluster];
 let pod: Awaited<ReturnType<typeof startPod>>;
 let streams = 0;
 
-const drip: RequestListener = (_, response) => {
-  const timer = setInterval(() => response.write('x'), 50);
+const drip: RequestListener = (request, response) => {
+  const [coding] = /gzip|br/.exec(request.url!) ?? [];
+  const packer = coding && (coding === 'br' ? createBrotliCompress() : createGzip());
+  if (packer) packer.pipe(response.setHeader('content-encoding', coding));
+  const timer = setInterval(() => (packer ? packer.write('x', () => packer.flush()) : response.write('x')), 50);
   streams++;
   response.on('close', () => {
     clearInterval(timer);
@@ -34,6 +37,8 @@ const drip: RequestListener = (_, response) => {
 const packed = gzipSync('packed', { level: 0 });
 const handlers: Record<string, RequestListener> = {
   '/drip': drip,
+  '/drip-gzip': drip,
+  '/drip-br': drip,
   '/sized': (_, response) => response.writeHead(200, { 'content-length': 5 }).end('sized'),
   '/gzip': (_, response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(packed),
 };
@@ -61,8 +66,8 @@ async function serving(more: JsonObject): Promise<string> {
   return origin;
 }
 
-async function streamOf(url: string): Promise<IncomingMessage> {
-  const [response] = (await once(visitor.open(`${url}/drip`).end(), 'response')) as [IncomingMessage];
+async function streamOf(url: string, path = '/drip', headers = {}): Promise<IncomingMessage> {
+  const [response] = (await once(visitor.open(url + path, { headers }).end(), 'response')) as [IncomingMessage];
   onTestFinished(() => void response.destroy());
   return response.resume();
 }
@@ -75,6 +80,18 @@ test.each([{ request: '4s' }, { backendRequest: '4s' }, { request: '4s', backend
     await expect.poll(() => streams).toBe(0);
   },
 );
+
+test.each([
+  ['gzip', 'gzip', { request: '4s' }],
+  ['br', 'br', { backendRequest: '4s' }],
+  ['gzip', undefined, { request: '4s' }],
+])('a timeout ends a %s response that has begun, for a visitor who accepts %s', async (coding, accepted, timeouts) => {
+  const headers = accepted ? { 'accept-encoding': accepted } : {};
+  const response = await streamOf(await serving({ timeouts }), `/drip-${coding}`, headers);
+  const outcome = await Promise.race([finished(response).catch(() => 'cut off'), sleep(20_000, 'still open')]);
+  expect([response.headers['content-encoding'], outcome]).toEqual([accepted, 'cut off']);
+  await expect.poll(() => streams).toBe(0);
+});
 
 test('a visitor who leaves ends a response before its timeout', async () => {
   (await streamOf(await serving({ timeouts: { request: '1h', backendRequest: '1h' } }))).destroy();

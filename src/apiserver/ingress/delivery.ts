@@ -101,18 +101,22 @@ export async function deliver(
   tunnels: Tunnels,
   agent: NodeAgent,
   request: OutboundRequest,
-  options: Pick<CallOptions, 'ingress' | 'isRepeat'>,
+  { deadline, ...options }: Pick<CallOptions, 'ingress' | 'isRepeat'> & { deadline: number },
   length: number | undefined,
 ): Promise<Response> {
+  const timing = (): CallOptions => (deadline < Infinity ? { endsInMs: deadline - Date.now() } : {});
   const send = (sent: OutboundRequest, upload?: Upload): Promise<Response> =>
-    throughAgent(tunnels, applicationTunnelOf(agent), sent, { ...options, application: true, upload }).catch(
-      (error: unknown) => {
-        const isLost = error instanceof TunnelError && error.reason !== TOO_MANY_CALLS;
-        // A timeout or a visitor who has left says nothing of the node.
-        if (isLost && !request.signal?.aborted) markUnreachable(agent, error.reason);
-        throw deliveryError(error, agent.name, upload?.part === 'body');
-      },
-    );
+    throughAgent(tunnels, applicationTunnelOf(agent), sent, {
+      ...options,
+      ...timing(),
+      application: true,
+      upload,
+    }).catch((error: unknown) => {
+      const isLost = error instanceof TunnelError && error.reason !== TOO_MANY_CALLS;
+      // A timeout or a visitor who has left says nothing of the node.
+      if (isLost && !request.signal?.aborted) markUnreachable(agent, error.reason);
+      throw deliveryError(error, agent.name, upload?.part === 'body');
+    });
   const begin = async (sent: OutboundRequest, upload?: Upload): Promise<Response> => {
     const isOpen = (): boolean => states.get(agent.tunnel, Date.now()) === 'open';
     if (isOpen())

@@ -34,7 +34,7 @@ import { keepRedirects, type Redirect } from './rewrites.ts';
 import { type Found, type NamespaceRoutes, Routes } from './routes.ts';
 import { senderOf, withBody } from './sender.ts';
 import { answerAnonymously, WORKER_TARGET, workerScript } from './service-worker.ts';
-import { timedBody, withTimeout } from './timeout.ts';
+import { withTimeout } from './timeout.ts';
 
 /** For each WebSocket the agent makes a request of the API, so they get only a part of that limit. */
 const WEBSOCKET_SHARE = 0.1;
@@ -243,6 +243,7 @@ export class IngressProxy {
     const headBytes = VISIT_BYTES + HEAD_COPIES * (Math.max(headLength, filtered) + expanded);
     const releaseHead = budget.reserve(headBytes, request.signal);
     const timeouts = http?.rule.timeouts;
+    const deadline = Date.now() + (timeouts?.request || Infinity);
     const deliver = (signal: AbortSignal): Promise<Delivered> =>
       withBody(request, config, budget, (body) => {
         const outgoing = {
@@ -253,18 +254,16 @@ export class IngressProxy {
           scheme: options.scheme,
           ingress: `${routes.namespace}/${ingress}`,
           timeoutMs: timeouts?.backendRequest,
+          deadline,
         };
         const isRepeatable = isIdempotent(request.method) && !(body instanceof ReadableStream);
         const send = senderOf(tunnels, request, outgoing, signal);
         return balance({ config, bundle, routes: this.#routes, backend, affinity, isRepeatable, send }, routes);
       });
-    const delivering = withTimeout(timeouts?.request, request.signal, isWebSocket(request), deliver);
+    const delivering = withTimeout(timeouts?.request, request.signal, deliver);
     const { response, endpoint } = await delivering.finally(releaseHead);
     // A body that is passed on unread stays compressed.
-    const passed = new Response(
-      timeouts?.request || timeouts?.backendRequest ? timedBody(response) : response.body,
-      response,
-    );
+    const passed = new Response(response.body, response);
     dropUnacceptedEncoding(passed.headers, request);
     const cookie = affinity?.cookieFor?.(endpoint);
     if (cookie !== undefined) passed.headers.append('set-cookie', cookie);

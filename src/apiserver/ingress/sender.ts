@@ -33,6 +33,8 @@ export interface Outgoing {
   ingress: string;
   /** For each attempt. */
   timeoutMs: number | undefined;
+  /** For all attempts. Infinite if there is none. */
+  deadline: number;
 }
 
 export async function withBody<T>(
@@ -77,9 +79,11 @@ export function senderOf(
   return (agent, { address, port, scheme }, isRepeat) => {
     if (ended.aborted) throw new Page(503, 'The request was canceled.');
     const target = { url: `${outgoing.scheme ?? scheme}://${host}${path}`, dial: { host: address, port } };
-    return withTimeout(outgoing.timeoutMs, ended, upgrade !== false, (signal) => {
+    return withTimeout(outgoing.timeoutMs, ended, (signal) => {
       const sent = { ...target, insecure: true, method, headers, signal, ...(body && { body }), ...upgrade };
-      return deliver(tunnels, agent, sent, { ingress, ...(isRepeat && { isRepeat }) }, contentLength(request.headers));
+      const deadline = upgrade ? Infinity : Math.min(outgoing.deadline, Date.now() + (outgoing.timeoutMs || Infinity));
+      const options = { ingress, deadline, ...(isRepeat && { isRepeat }) };
+      return deliver(tunnels, agent, sent, options, contentLength(request.headers));
     });
   };
 }

@@ -82,6 +82,8 @@ export interface CallOptions {
   /** The request has failed once, perhaps on an idle connection that the pod had closed. */
   isRepeat?: true;
   upload?: Upload | undefined;
+  /** The object ends a response that has begun, and is still arriving this long after the call. */
+  endsInMs?: number;
 }
 
 /** The holder and the group among which an application's call shares a node's limits. */

@@ -41,6 +41,7 @@ export class Stream {
   readonly #head = Promise.withResolvers<unknown>();
   readonly #abort = new AbortController();
   readonly #received: Uint8Array[] = [];
+  #timer: ReturnType<typeof setTimeout> | undefined;
   #window = INITIAL_WINDOW;
   /** What the peer may still send. */
   #granted = INITIAL_WINDOW;
@@ -94,6 +95,11 @@ export class Stream {
     if (this.#finished) return;
     this.#send('reset', encoder.encode(reason));
     this.fail(reason);
+  }
+
+  /** Unless it has finished by then. */
+  resetIn(ms: number, reason: string): void {
+    if (!this.#finished) this.#timer = setTimeout(() => this.reset(reason), Math.max(0, ms));
   }
 
   /** Ends the stream without telling the peer. */
@@ -167,6 +173,7 @@ export class Stream {
   #finish(): void {
     if (this.#finished) return;
     this.#finished = true;
+    if (this.#timer !== undefined) clearTimeout(this.#timer);
     growth -= this.#window - INITIAL_WINDOW;
     this.#onFinish();
   }

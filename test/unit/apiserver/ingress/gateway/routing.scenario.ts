@@ -311,22 +311,16 @@ describe('filters', () => {
       const start = Date.now();
       expect([(await routes.edge.visit(url)).status, Date.now() - start]).toEqual([504, 1_500]);
       await vi.advanceTimersByTimeAsync(20_000);
-      expect(routes.edge.deliveries.map(({ signal }) => signal.aborted)).toEqual([true, true]);
+      expect(routes.edge.deliveries.map(({ signal }) => signal.aborted)).toEqual([false, true]);
     },
   );
 
-  test('a response with a timeout is piped unless it is compressed, and a visit that ends leaves no timer', async () => {
+  test('a visit with a timeout leaves no timer once its response has begun', async () => {
     const routes = await RouteEdge.start();
     const { url } = await routes.route('web', { rules: [ruleOf('/', 'web', { timeouts: { request: '1m' } })] });
-    using pipe = vi.spyOn(ReadableStream.prototype, 'pipeTo');
-    const [end, timers] = [new AbortController(), vi.getTimerCount()];
-    for (const headers of [{}, { 'content-encoding': 'gzip' }] as Record<string, string>[]) {
-      routes.edge.respond = () => new Response('served', { headers });
-      await routes.edge.delivered(url, { signal: end.signal });
-    }
-    const waiting = vi.getTimerCount() - timers;
-    end.abort();
-    expect([pipe.mock.calls.length, waiting, vi.getTimerCount() - timers]).toEqual([1, 2, 0]);
+    const timers = vi.getTimerCount();
+    await routes.edge.delivered(url);
+    expect(vi.getTimerCount()).toBe(timers);
   });
 
   test('what is left out gets a warning, and the rule is served', async () => {
