@@ -1,4 +1,5 @@
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
+import type { MemoryBudget } from '../../util/memory-budget.ts';
 
 export const CACHE_BYTES: number = 8 << 20;
 /** Leaves room for its cluster's list of namespaces. */
@@ -14,10 +15,10 @@ export class TableCache<V extends {}> {
   readonly #large: BudgetedCache<string, V>;
   #largeKey = '';
 
-  constructor(sizeOf: (value: V) => number) {
+  constructor(sizeOf: (value: V) => number, budget?: MemoryBudget) {
     this.#sizeOf = sizeOf;
-    this.#ordinary = new BudgetedCache(CACHE_BYTES, sizeOf);
-    this.#large = new BudgetedCache(Number.MAX_SAFE_INTEGER, sizeOf);
+    this.#ordinary = new BudgetedCache(CACHE_BYTES, sizeOf, budget);
+    this.#large = new BudgetedCache(Number.MAX_SAFE_INTEGER, sizeOf, budget);
   }
 
   get(key: string): V | undefined {

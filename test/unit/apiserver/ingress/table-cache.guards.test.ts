@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { CACHE_BYTES, TableCache } from '../../../../src/apiserver/ingress/table-cache.ts';
-import { isolateMemory } from '../../../../src/util/memory-budget.ts';
+import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 
 test('one table that is too large for the cache is kept beside the others, and counts in full', () => {
-  const [cache, before] = [new TableCache<number>((bytes) => bytes), isolateMemory.usage.cached];
-  const state = () => [['names', 'a', 'b'].filter((key) => cache.get(key)), isolateMemory.usage.cached - before];
+  const budget = new MemoryBudget(48 << 20);
+  const cache = new TableCache<number>((bytes) => bytes, budget);
+  const state = () => [['names', 'a', 'b'].filter((key) => cache.get(key)), budget.usage.cached];
   cache.set('names', 1);
   cache.set('a', 1);
   cache.set('a', 2 * CACHE_BYTES);
