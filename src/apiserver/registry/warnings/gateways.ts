@@ -13,7 +13,7 @@ import { reviewRoutes } from '../../ingress/gateway/route-review.ts';
 import { keyOf } from '../../resources/keys.ts';
 import type { Problem } from '../../resources/pod-warnings.ts';
 
-const NOT_REVIEWED: Problem = {
+export const NOT_REVIEWED: Problem = {
   reason: 'MoreProblems',
   message: 'the server is too busy to check the routes of this namespace now. Any problems will appear as events',
 };

@@ -4,6 +4,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { GATEWAY_GROUP } from '../../../machinery/meta/gateway.ts';
 import { ingressClassOf, isEdgeClass } from '../../../machinery/meta/ingress.ts';
+import { UnavailableError } from '../../../protocol/storage/keyspace.ts';
 import { builtinRow, lookUp, lookUpAll, lookUpEach, namedAs } from '../../admission/lookup.ts';
 import { servedLabelOf } from '../../config/ingress-names.ts';
 import { originalUidOf } from '../../config/original-uid.ts';
@@ -54,9 +55,16 @@ async function ingressProblems(ctx: RequestContext, source: ReviewSource, ingres
 }
 
 export async function ingressWarnings(ctx: RequestContext, resource: Resource, object: KubeObject): Promise<string[]> {
-  const { gatewayProblems, sourceFor } = await import('./gateways.ts');
+  const { gatewayProblems, NOT_REVIEWED, sourceFor } = await import('./gateways.ts');
   const source = sourceFor(ctx, resource, object);
-  const own = resource.group === GATEWAY_GROUP ? [] : await ingressProblems(ctx, source, object);
-  const others = await gatewayProblems(ctx, source, resource, object);
-  return [...new Set([...own, ...others].map(({ message }) => message))];
+  const problems: Problem[] = [];
+  try {
+    if (resource.group !== GATEWAY_GROUP) problems.push(...(await ingressProblems(ctx, source, object)));
+    problems.push(...(await gatewayProblems(ctx, source, resource, object)));
+  } catch (error) {
+    // A read can be overdue only because many reviews run. If the storage is unavailable, the write itself says so.
+    if (!(error instanceof UnavailableError)) throw error;
+    problems.push(NOT_REVIEWED);
+  }
+  return [...new Set(problems.map(({ message }) => message))];
 }

@@ -421,6 +421,13 @@ export const guards: Guard[] = [
     test: `${CACHE} > one table that is too large for the cache is kept beside the others, and counts in full`,
   },
   {
+    guard: 'an overdue read for the warnings does not fail a write',
+    file: 'src/apiserver/registry/warnings/ingresses.ts',
+    find: 'if (!(error instanceof UnavailableError)) throw error;',
+    replace: 'if (error) throw error;',
+    test: `${BOUNDS} > a review whose read is overdue is left out with a warning, and its write succeeds`,
+  },
+  {
     guard: 'a probe reads no table that does not admit its route',
     file: 'src/apiserver/ingress/gateway/route-review.ts',
     find: 'refs.some(isAttached)',

@@ -11,7 +11,7 @@ import type { TenantUid } from '../../../../../src/machinery/api/identity.ts';
 import { encodeStored } from '../../../../../src/machinery/codec/stored.ts';
 import { GATEWAY_GROUP, ROUTE_REPORT_PATH } from '../../../../../src/machinery/meta/gateway.ts';
 import { INGRESS_PROBES_PATH } from '../../../../../src/machinery/meta/probes.ts';
-import { PLAIN_META } from '../../../../../src/protocol/storage/keyspace.ts';
+import { PLAIN_META, UnavailableError } from '../../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../../src/util/memory-budget.ts';
 import { PrefixTree } from '../../../../../src/util/prefix-tree.ts';
 import { userRegex } from '../../../../../src/util/user-regex.ts';
@@ -253,6 +253,22 @@ test('a review that finds no memory is left out with a warning, and its write su
   using _full = vi.spyOn(isolateMemory, 'canGrow').mockReturnValue(false);
   expect(await create('second')).toContain('too busy to check');
   expect((await routes.edge.app.call('GET', `${ROUTE_REPORT_PATH}?namespace=default`)).status).toBe(429);
+});
+
+test('a review whose read is overdue is left out with a warning, and its write succeeds', async () => {
+  const routes = await RouteEdge.start();
+  const { keyspace } = routes.edge.app;
+  const [list, overdue] = [keyspace.list.bind(keyspace), [] as string[]];
+  using _slow = vi.spyOn(keyspace, 'list').mockImplementation(async (request) => {
+    if (request.consistency.type !== 'leader' || !request.prefix.includes('/ingress/')) return list(request);
+    overdue.push(request.prefix);
+    throw new UnavailableError('no replica of the shard could answer in time');
+  });
+  const route = await routes.create('HTTPRoute', 'web', { parentRefs: [{ name: 'gunwale' }], rules: [ruleOf('/')] });
+  const ingress = await routes.edge.ingress('web', { rules: [rule(HOST, '/')] });
+  for (const { warnings } of [route, ingress]) expect(warnings).toContain('too busy to check');
+  // During an outage, each further read would use up more of the request's time.
+  expect(overdue.length).toBe(2);
 });
 
 test("a route's probe uses the edge's table, and reads no other route", async () => {
