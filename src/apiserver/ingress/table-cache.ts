@@ -4,6 +4,8 @@ import type { MemoryBudget } from '../../util/memory-budget.ts';
 export const CACHE_BYTES: number = 8 << 20;
 /** Leaves room for its cluster's list of namespaces. */
 const MAX_ORDINARY_BYTES = 7 << 20;
+/** The share of all caches in the isolate's memory. A larger table would evict every other entry, and then itself. */
+const MAX_LARGE_BYTES = 24 << 20;
 
 /**
  * A table that the cache refused would be read for every request. So the latest that is too large is kept beside the
@@ -27,11 +29,11 @@ export class TableCache<V extends {}> {
 
   /** Measures the value again if it is already cached. */
   set(key: string, value: V): void {
-    if (this.#sizeOf(value) <= MAX_ORDINARY_BYTES) {
-      this.#large.delete(key);
-      this.#ordinary.set(key, value);
-    } else {
-      this.#ordinary.delete(key);
+    const bytes = this.#sizeOf(value);
+    this.#large.delete(key);
+    this.#ordinary.delete(key);
+    if (bytes <= MAX_ORDINARY_BYTES) this.#ordinary.set(key, value);
+    else if (bytes <= MAX_LARGE_BYTES) {
       this.#large.delete(this.#largeKey);
       this.#largeKey = key;
       this.#large.set(key, value);

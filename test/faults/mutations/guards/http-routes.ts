@@ -421,6 +421,13 @@ export const guards: Guard[] = [
     test: `${CACHE} > one table that is too large for the cache is kept beside the others, and counts in full`,
   },
   {
+    guard: "one table cannot empty all of the isolate's caches",
+    file: 'src/apiserver/ingress/table-cache.ts',
+    find: 'else if (bytes <= MAX_LARGE_BYTES) {',
+    replace: 'else {',
+    test: `${CACHE} > a table that the caches of the isolate could never hold displaces nothing`,
+  },
+  {
     guard: 'an overdue read for the warnings does not fail a write',
     file: 'src/apiserver/registry/warnings/ingresses.ts',
     find: 'if (!(error instanceof UnavailableError)) throw error;',
