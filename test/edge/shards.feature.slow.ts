@@ -4,7 +4,7 @@ import type { Overview } from '../../src/apiserver/tenants/overview.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
 import { startRig } from './rig/rig.ts';
-import { CORE, named } from './rig/support/api.ts';
+import { CORE, isPing, named } from './rig/support/api.ts';
 import { databasesWith } from './rig/support/disk.ts';
 import { type ClusterClient, createCluster, deleteCluster, openCluster, updateCluster } from './rig/support/tenants.ts';
 
@@ -75,8 +75,8 @@ it('a create in main and a lease renewal each take one call', async () => {
     });
     // At this latency a follower may seem nearest. It is then asked for the outcome, beside the proposal.
     return calls
-      .map(({ operation, to }) => `${operation} ${to.split('/')[1]}`)
-      .filter((call) => !/^(ping|outcome)/.test(call));
+      .filter((call) => !isPing(call) && call.operation !== 'outcome')
+      .map(({ operation, to }) => `${operation} ${to.split('/')[1]}`);
   };
   expect(await callsOf(PATHS[0]!, { body: named('y') })).toEqual(['propose main']);
   const body = { ...lease, spec: { holderIdentity: 'a' } };

@@ -34,7 +34,7 @@ export async function serviceAccountToken(rig: Rig, name: string): Promise<strin
 
 /** A ping has no key, and every key is longer than this. */
 const PING_BYTES = 16;
-const isPing = ({ operation, bytes }: TraceEvent): boolean => operation === 'peekget' && bytes < PING_BYTES;
+export const isPing = ({ operation, bytes }: TraceEvent): boolean => operation === 'peekget' && bytes < PING_BYTES;
 
 /** The calls of Workers to replicas during `act`, as `operation@replica`. Pings that measure distances are left out. */
 export async function callsDuring(rig: Rig, act: () => Promise<unknown>): Promise<string[]> {
