@@ -48,7 +48,9 @@ test("a created cluster's replica serves 50,000, within what its quota counts", 
   const changed: number[] = [];
   const note = (message: Buffer): void => {
     for (const { id, kind, body } of readRecords(message)) {
-      const outcome = kind === REPLY.frame ? decodeFrame(body).type : decodeEnd(body).status;
+      // A replica that goes to sleep sends one progress frame for all streams of a socket.
+      const isFrame = kind === REPLY.frame || kind === REPLY.complete;
+      const outcome = isFrame ? decodeFrame(body).type : decodeEnd(body).status;
       if (outcome === 'events') changed.push(id);
       else if (outcome !== 'progress') outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
     }
