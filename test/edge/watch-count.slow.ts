@@ -1,4 +1,5 @@
 /** One watch per node of the largest cluster, all through one Worker isolate. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { startRig } from './rig/rig.ts';
 import { CORE, named } from './rig/support/api.ts';
@@ -6,6 +7,8 @@ import { MEMORY_BOUND } from './rig/support/memory.ts';
 import { WatchClient } from './rig/support/watches.ts';
 
 const NODES = 5_000;
+/** The first write in each such period sends a progress frame to every watch. */
+const PROGRESS_MS = 30_000;
 const PODS = '/api/v1/pods';
 const ofNode = (node: number): string => `allowWatchBookmarks=true&fieldSelector=spec.nodeName%3Dnode-${node}`;
 
@@ -24,16 +27,22 @@ test('5,000 per-node watches are accepted, an event reaches one, and further wat
 
   const last = (await client.openMany(300, PODS, (i) => ofNode(NODES + i))).at(-1);
   expect(last).toMatchObject({ status: 429, retryAfter: expect.stringMatching(/^\d+$/) });
-  await rig.resetCounts();
   const largest = async () => Math.max(...Object.values(await rig.liveMemory()));
   expect(await largest(), 'right after the burst').toBeLessThan(MEMORY_BOUND);
   console.log('live bytes at the limit', await largest());
+
+  const replies = () => rig.trace({ kind: 'reply', operation: 'watches' });
+  await sleep(PROGRESS_MS - (Date.now() % PROGRESS_MS) + 100);
+  await rig.json(`${CORE}/configmaps`, { body: named('first-of-its-period'), isolate: 0 });
+  do {
+    await rig.resetCounts();
+    await sleep(2_000);
+  } while ((await replies()).length > 0);
 
   const spec = { nodeName: 'node-7', serviceAccountName: 'runner', containers: [{ name: 'c', image: 'app' }] };
   await rig.json(`${CORE}/pods`, { body: named('pod', { spec }), isolate: 0 });
   await expect.poll(() => watches[7]!.events, { timeout: 60_000 }).toEqual(['ADDED pod']);
   expect(watches.flatMap(({ events }) => events)).toHaveLength(1);
   expect(watches.filter(({ stream }) => stream.closed)).toHaveLength(0);
-  const frames = await rig.trace({ kind: 'reply', operation: 'watches' });
-  expect(frames.filter(({ bytes = 0 }) => bytes > 100)).toHaveLength(1);
+  expect((await replies()).filter(({ bytes = 0 }) => bytes > 100)).toHaveLength(1);
 });
