@@ -10,7 +10,7 @@ import { unlessWatchesAreCut } from './watches.ts';
 const EVENTS = '/api/v1/namespaces/default/events';
 const MAX_DELAY_MS = 5_000;
 /** After an overdue alarm the control loops poll for 33 s, which keeps the leader's timer running. The last two outlast that. */
-const SAMPLES = 6;
+const SAMPLES = 4;
 const ADVICE = 'expiry, TTLs and schedules will be late. Cloudflare allows for an occasional minute, so run this again';
 
 export const alarmDelay: FullCheck = unlessWatchesAreCut(async (cluster) => {

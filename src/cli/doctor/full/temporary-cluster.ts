@@ -16,8 +16,11 @@ import type { Assumption, Outcome } from '../result.ts';
 import type { Created } from '../session.ts';
 
 export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
-/** Long enough for the group to stop its timers, and too short for it to leave memory. */
-export const EVENT_TTL_SECONDS = 8;
+/**
+ * A replica that starts does the work of its overdue alarm. It can leave memory and be started again 10 s after the write,
+ * and after 20 s. So the expiry, and the 5 s by which it may be late, lie between those times.
+ */
+export const EVENT_TTL_SECONDS = 13;
 /** How long the cluster outlives the silent watch if the command is killed. */
 const SPARE_SECONDS = 1800;
 const MIN_WAIT_SECONDS = 120;
