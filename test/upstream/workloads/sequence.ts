@@ -32,6 +32,9 @@ const readyPodsOn = (site: Site, node: string): string[] =>
     .filter((pod) => pod.spec.nodeName === node && isActive(pod) && isReady(pod))
     .map(identityOf);
 
+const rejectsResizes = (site: Site): boolean =>
+  [...site.rules].some(({ target, code }) => code && target === 'update-replicasets');
+
 /** Upstream takes such a Deployment for one that is being scaled, and never continues its rollout. Gunwale does. */
 function hasGivenUp(site: Site): boolean {
   const [deployment] = site.all('deployment');
@@ -39,7 +42,7 @@ function hasGivenUp(site: Site): boolean {
     Number(annotations['deployment.kubernetes.io/desired-replicas']) !== deployment.spec.replicas;
   return (
     deployment !== undefined &&
-    ![...site.rules].some(({ target, code }) => code && target === 'update-replicasets') &&
+    !rejectsResizes(site) &&
     site.all('replicaset').some(({ spec, metadata }) => spec.replicas > 0 && isStale(metadata.annotations))
   );
 }
@@ -54,7 +57,7 @@ function hasHalted(site: Site): boolean {
  * A Deployment is scaled before it is rolled out. Whether its old ReplicaSet starts a pod in between is a race, which
  * shows while deleted pods linger.
  */
-function racesWithRollout(site: Site, { replicas, template }: Tree = {}): boolean {
+function racesWithRollout(site: Site, { replicas, template }: Tree): boolean {
   return (
     site.holdsTerminations && site.all('deployment').length > 0 && replicas !== undefined && template !== undefined
   );
@@ -73,7 +76,8 @@ export class Sequence {
   readonly #clock: Clock;
   readonly #invariants: Invariants[];
   #isComparable = true;
-  #lastChange: Change | undefined;
+  /** The fields that the last change has set, and those of earlier changes that a rejection held back until then. */
+  #edited: Tree = {};
   /** The seed pauses at its first rejected write, to see the retries. */
   #hasLingered = false;
 
@@ -146,7 +150,7 @@ export class Sequence {
 
   async #apply(change: Change): Promise<void> {
     if (change.spec !== undefined) for (const invariants of this.#invariants) invariants.expect(change.spec);
-    this.#lastChange = change;
+    this.#edited = { ...(rejectsResizes(this.pair.sites[1]) && this.#edited), ...change.spec };
     await this.pair.apply(change);
   }
 
@@ -160,7 +164,7 @@ export class Sequence {
 
   #mayDiffer(): boolean {
     const { sites } = this.pair;
-    if (racesWithRollout(sites[1], this.#lastChange?.spec)) return true;
+    if (racesWithRollout(sites[1], this.#edited)) return true;
     return hasGivenUp(sites[1]) || sites.some(hasHalted) || this.#invariants[1]!.hasForfeitedClaim;
   }
 
