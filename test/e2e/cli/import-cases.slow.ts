@@ -204,11 +204,15 @@ test('nodes and unready pods stay as they are, and the summary lists foreign fin
   const client = await clientOf('kept');
   await client.json('DELETE', `${SHOP}/services/web`);
   await expect.poll(() => namesAt(client, `${SHOP}/services`), POLL).toEqual([]);
-  expect(await run('cluster check kept').ended).toMatchObject({
-    code: 1,
-    stdout:
-      'Not ready: Pod shop/init (not ready)\n  Error: container i exited with code 1\nNot ready: Pod shop/stuck (not ready)\n  ImagePullBackOff\n',
-  });
+  const { code, stdout } = await run('cluster check kept').ended;
+  expect(code).toBe(1);
+  expect(stdout.trimEnd().split('\n')).toEqual([
+    'Not ready: Pod shop/init (not ready)',
+    '  Error: container i exited with code 1',
+    'Not ready: Pod shop/stuck (not ready)',
+    '  ImagePullBackOff',
+    expect.stringMatching(/^Simulated: No container runs/),
+  ]);
   expect(await client.json('GET', `${SHOP}/pods/shell`)).toMatchObject({
     status: { podIP: '192.0.2.1', containerStatuses: [running] },
   });

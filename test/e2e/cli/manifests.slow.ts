@@ -6,10 +6,13 @@ import { MANIFEST_NAMES } from '../../upstream/manifests/sources.ts';
 import { gunwale } from './run.ts';
 
 const SCRIPT = 'kubectl label nodes --all ingress-ready=true && kubectl apply --server-side -f "$0"';
-/** A Job or an init container writes these. */
+/** A Job or an init container writes the Secrets. Argo CD also has NetworkPolicies. */
 const MISSING: Record<string, string[]> = {
   'ingress-nginx-kind.yaml': ['secret "ingress-nginx-admission" not found'],
-  'argo-cd-install.yaml': ['secret "argocd-redis" not found'],
+  'argo-cd-install.yaml': [
+    'secret "argocd-redis" not found',
+    'nothing enforces it, because simulated nodes carry no traffic. Test it with --nodes',
+  ],
 };
 
 test.each(MANIFEST_NAMES)('%s rolls out, and warns only of what is missing', async (name) => {
