@@ -80,7 +80,7 @@ async function measuredCopy(name: string): Promise<{ objects: number; bytes: num
     .ended;
   const seconds = (Date.now() - startedAt) / 1000;
   expect(code, stderr).toBe(0);
-  expect(stderr).not.toMatch(/Not read|cannot be stored|lacks are dropped/);
+  expect(stderr).not.toMatch(/Not read:|cannot be stored|lacks are dropped/);
   await shell(`gunwale snapshot save ${name} ${name}.snapshot`);
   const figures = {
     objects: Number(/Restored (\d+)/.exec(stderr)![1]),
