@@ -91,6 +91,12 @@ async function copyAs(name: string, flags: string, kubeconfig = readFileSync(KUB
   return clientOf(name);
 }
 
+async function failuresIn(cluster: string): Promise<{ code: number | null; explained: string[] }> {
+  const { code, stdout } = await run(`cluster check ${cluster} -o json`).ended;
+  const explained = JSON.parse(stdout).notReady.filter(({ causes }: Tree) => causes.length > 0);
+  return { code, explained: explained.map((metadata: Tree) => idOf({ metadata })).sort() };
+}
+
 beforeAll(async () => {
   const nodes = sites.length * POOL_SIZE;
   reference = launch(
@@ -170,9 +176,8 @@ test.each([1, 2, 3, 4])('round %i: a whole copy and one of some namespaces end u
   for (const client of copies) expect(await workloadsOf(client), story).toEqual(await workloadsOf(source));
 
   const stuck = await stuckIn(source);
-  const { code, stdout } = await run(`cluster check ${names[0]} -o json`).ended;
-  const explained = JSON.parse(stdout).notReady.filter(({ causes }: Tree) => causes.length > 0);
-  expect([code, explained.map((metadata: Tree) => idOf({ metadata })).sort()]).toEqual([1, stuck]);
+  // A new pod beside ready ones of its version counts as waiting, until its time to become ready is over.
+  await expect.poll(() => failuresIn(names[0]!), POLL).toEqual({ code: 1, explained: stuck });
   for (const [index, { name }] of changes.entries()) {
     const breaks = stuck.some((id) => id.startsWith(`${sites[index]!.namespace}/`) && before[id]!.startsWith('ready'));
     seen.add(`${name.split(' ')[0]} ${breaks ? 'breaks' : 'passes'}`);
