@@ -34,6 +34,17 @@ const lazyPackages = (filter) => ({
   },
 });
 
+/** The package has the tables as files, so a program beside them needs no copy. It needs the banner of `lazyPackages`. */
+const tablesFromFiles = {
+  name: 'tables-from-files',
+  setup(build) {
+    build.onLoad({ filter: /[\\/]machinery[\\/]api[\\/]tables[\\/][^\\/]+\.json$/ }, ({ path }) => ({
+      contents: `export default /* @__PURE__ */ requirePackage('../src/machinery/api/tables/${basename(path)}');`,
+      loader: 'js',
+    }));
+  },
+};
+
 /** A page checks few patterns, so it does without the isolate's cache and memory budget, and the library behind them. */
 const uncached = {
   name: 'uncached',
@@ -68,14 +79,15 @@ const forWorkerd = {
 
 const forNode = {
   ...common,
-  minifyWhitespace: true,
-  minifySyntax: true,
+  minify: true,
+  // For stack traces.
+  keepNames: true,
   // Node.js prints the line of an uncaught error.
   lineLimit: 500,
   platform: 'node',
   target: 'node20',
   external: ['commander', 'reflect-metadata', 'workerd'],
-  plugins: [lazyPackages(/^(@peculiar\/x509|cross-spawn|ws|yaml)$/)],
+  plugins: [lazyPackages(/^(@peculiar\/x509|cross-spawn|ws|yaml)$/), tablesFromFiles],
 };
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
