@@ -35,11 +35,22 @@ export const openSharedSocket: LongCheck = async (cluster) => {
   }
   const openedAt = performance.now();
   return async () => {
-    await sleep(HEARTBEAT_MS - ((performance.now() - openedAt + BEFORE_HEARTBEAT_MS) % HEARTBEAT_MS));
-    for (const watch of first) watch.close();
-    return followHandover(cluster, later).finally(close);
+    try {
+      await sleep(HEARTBEAT_MS - ((performance.now() - openedAt + BEFORE_HEARTBEAT_MS) % HEARTBEAT_MS));
+      await closeAfterEvent(cluster, first);
+      return await followHandover(cluster, later);
+    } finally {
+      close();
+    }
   };
 };
+
+/** An isolate's clock advances only with I/O. Without the event, it would date the end too early, and hand over too soon. */
+async function closeAfterEvent(cluster: TemporaryCluster, watches: Watch[]): Promise<void> {
+  const resourceVersion = await cluster.changeConfigMap('first', 'closing');
+  await Promise.all(watches.map((watch) => watch.expectChange(resourceVersion)));
+  for (const watch of watches) watch.close();
+}
 
 async function followHandover(cluster: TemporaryCluster, watches: Watch[]): Promise<string> {
   let slowestMs = 0;
