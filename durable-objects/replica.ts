@@ -21,7 +21,7 @@ import { recordedIds } from '../src/protocol/storage/layout.ts';
 import { storageErrorCode } from '../src/protocol/storage/storage-error.ts';
 import { serveChannel } from '../src/protocol/wire/channel.ts';
 import { encodeFailure } from '../src/protocol/wire/messages.ts';
-import { call, OPERATIONS, operationNamed } from '../src/protocol/wire/operations.ts';
+import { call, isSuspectRemembered, OPERATIONS, operationNamed } from '../src/protocol/wire/operations.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/wire/version.ts';
 import { SHARED_WATCHES, SINGLE_WATCH } from '../src/protocol/wire/watch-streams.ts';
 import { isolateMemory } from '../src/util/memory-budget.ts';
@@ -219,7 +219,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const running = this.#running;
     if (running === undefined)
       return this.#isResting ? encodeFailure('unavailable', 0, this.#lastError.recent) : encodeFailure('notReplica', 0);
-    const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
+    const id = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
+    const peer = isSuspectRemembered(query) && !running.driver.follows(id) ? 0 : id;
     const isPeer = name === OPERATIONS.raft.name || name === OPERATIONS.state.name;
     return (
       rejectStranger(running.driver, isPeer ? peer : 0, parseTag(query)) ??

@@ -92,6 +92,26 @@ it('builds no chain of calls from watch starts and reads at followers', async ()
   expect(requests.length * 5).toBeLessThan(messages.length);
 });
 
+it('holds no election for a failure that an isolate only remembers', async () => {
+  const create = (name: string) => rig.json(CONFIG_MAPS, { method: 'POST', body: { metadata: { name } }, isolate: 1 });
+  const quiescent = async () => (await statuses()).map((status) => status.quiescent);
+  await firstLeads();
+  const before = await term();
+  {
+    await using load = new WriteLoad({ fetch: (path, init) => rig.fetch(path, { ...init, isolate: 0 }) }, 'awake');
+    await load.progress(20);
+    await rig.configure({ faults: [{ kind: 'retryable', from: 'worker-1', to: 'default/main/1' }] });
+    expect(await create('forwarded')).toHaveProperty('kind', 'ConfigMap');
+    await rig.configure({ faults: [] });
+  }
+  await expect.poll(quiescent).toEqual([true, true, true]);
+  await rig.resetCounts();
+  expect(await create('direct')).toHaveProperty('kind', 'ConfigMap');
+  expect(await term()).toBe(before);
+  const proposals = await rig.trace({ from: 'worker-1', operation: /^propose/ });
+  expect(proposals.map(({ to }) => to)).toEqual(['default/main/2', 'default/main/1']);
+});
+
 it('notifies the control loops at depth 2, however often they dial the leader back', async () => {
   await using _load = new WriteLoad(rig, 'loops');
   for (let n = 0; n < 4; n++) {

@@ -327,6 +327,11 @@ export class Driver {
     return this.#stopped ? Promise.reject(new Rejection('unavailable')) : this.#proposer.outcomeOf(head);
   }
 
+  /** See {@link LeaderSearch.follows}. */
+  follows(suspect: number): boolean {
+    return this.#search.follows(suspect);
+  }
+
   /**
    * Forwards a call for a Worker that could not reach the leader. Undefined unless this replica follows `suspect` and
    * has capacity. Rejects with `unknown` without a response: the leader may have appended the proposal.

@@ -74,6 +74,8 @@ interface Attempts extends Pick<Batch, 'deadlines'> {
 interface Progress {
   target: number;
   suspect: number;
+  /** Whether the suspect comes from an earlier call. It does until a replica has responded. */
+  isRemembered?: boolean;
   mayBeDone: boolean;
   failures: number;
   /** Replicas that reported an overload; they are not called again. */
@@ -117,7 +119,7 @@ export class Calls {
     const started = now();
     const { relay } = this.#route.memory;
     if (relay?.leader === call.first && elapsedSince(relay.at, started) < RELAY_MS)
-      [progress.target, progress.suspect] = [relay.follower, relay.leader];
+      [progress.target, progress.suspect, progress.isRemembered] = [relay.follower, relay.leader, true];
     try {
       const served = await this.#attempts({ ...call, body }, progress);
       if (progress.failures === 0) noteLatency(this.#route, now() - started, now);
@@ -175,7 +177,7 @@ export class Calls {
     progress.repeat = false;
     try {
       const pending = impatientLink(this.#route, progress.target)
-        .call(withSuspect(operation.name, progress.suspect), body, timeout)
+        .call(withSuspect(operation.name, progress.suspect, progress.isRemembered), body, timeout)
         .then((bytes) => responseTo(operation, bytes));
       const response = await (progress.failures === 0 && race ? race(pending) : pending);
       if (response.leader !== 0 && response.leader !== progress.suspect) this.#route.memory.leader = response.leader;
@@ -192,9 +194,13 @@ export class Calls {
     }
   }
 
-  #noteRelay({ suspect, target, failures }: Progress, { status, leader }: ReplicaResponse): void {
+  #noteRelay(progress: Progress, { status, leader }: ReplicaResponse): void {
+    const { suspect, target, failures, isRemembered } = progress;
     const { memory } = this.#route;
-    if (leader !== suspect || target === suspect) memory.relay = undefined;
+    progress.isRemembered = false;
+    // A quiescent follower does not forward, so this call must find out whether the leader is still unreachable.
+    if (isRemembered && status === 'notLeader') [progress.suspect, memory.relay] = [0, undefined];
+    else if (leader !== suspect || target === suspect) memory.relay = undefined;
     else if (status === 'ok' && failures > 0)
       [memory.leader, memory.relay] = [leader, { leader, follower: target, at: this.#deps.now() }];
   }
@@ -207,7 +213,7 @@ export class Calls {
     // After a restart the same object serves again, so suspecting it would only move the leader away.
     progress.repeat = progress.failures === 0 && isRetryable(error);
     if (progress.repeat) return;
-    if (!isOverloaded(error)) progress.suspect = progress.target;
+    if (!isOverloaded(error)) [progress.suspect, progress.isRemembered] = [progress.target, false];
     else if (call.relaxed) progress.overloaded.push(progress.target);
     else {
       // The next request asks another replica who leads, in case this one has lost the leadership.

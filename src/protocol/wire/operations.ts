@@ -160,9 +160,17 @@ export interface Caller {
   call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 }
 
-/** `suspect` is a leader that the caller could not reach. A follower then forwards the call, or starts an election. */
-export const withSuspect = (name: string, suspect: number): string =>
-  suspect === 0 ? name : `${name}?suspect=${suspect}`;
+/** It has no `=`, because earlier releases read the id from after the first one. */
+const REMEMBERED = 'remembered&';
+
+/**
+ * `suspect` is a leader that the caller could not reach. A follower then forwards the call, or starts an election.
+ * `isRemembered`: only an earlier call has failed, which is no reason for an election.
+ */
+export const withSuspect = (name: string, suspect: number, isRemembered = false): string =>
+  suspect === 0 ? name : `${name}?${isRemembered ? REMEMBERED : ''}suspect=${suspect}`;
+
+export const isSuspectRemembered = (query = ''): boolean => query.startsWith(REMEMBERED);
 
 export async function call<Request, Result>(
   link: Caller,

@@ -180,6 +180,25 @@ describe('keyspace client', () => {
     expect(calls).toEqual(['1 get', '2 get?suspect=1']);
   });
 
+  it('goes through the follower that has forwarded, and tries the leader again when that one declines', async () => {
+    const forwarded: Reply = () =>
+      encodeProposeResponse(1, { policy: 3, outcome: { type: 'done', revisions: [8], previous: [undefined] } });
+    const replicas = { 1: down, 2: forwarded, 3: down };
+    const { client, route, calls } = clientOf(replicas);
+    Object.assign(route, { multiRegion: true });
+    const propose = async (): Promise<string[]> => {
+      await client.propose(batch);
+      return calls.splice(0).filter((call) => call.includes('propose'));
+    };
+    expect(await propose()).toEqual(['1 propose', '2 propose?suspect=1']);
+    expect(await propose()).toEqual(['2 propose?remembered&suspect=1']);
+    replicas[2] = (operation, body) => (operation.includes('remembered') ? follows(1) : forwarded)(operation, body);
+    expect(await propose()).toEqual(['2 propose?remembered&suspect=1', '1 propose', '2 propose?suspect=1']);
+    replicas[1] = forwarded;
+    expect(await propose()).toEqual(['2 propose?remembered&suspect=1', '1 propose']);
+    expect(await propose()).toEqual(['1 propose']);
+  });
+
   it('repeats a proposal under the same id only', async () => {
     const { client, bodies } = clientOf({ 1: down, 2: follows(0), 3: done });
     await client.propose(batch);
