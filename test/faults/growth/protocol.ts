@@ -82,4 +82,4 @@ export const CLUSTER = '/clusters/growth';
 export const SYSTEM = '/clusters/system';
 
 export const isTooLarge = (error = ''): boolean =>
-  /exceeded the limit of \d+ values|request is too large|larger than max/.test(error);
+  /exceeded the limit of \d+ values|request is too large|Request entity too large|larger than max/.test(error);
