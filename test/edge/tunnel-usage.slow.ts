@@ -123,10 +123,13 @@ test.concurrent('a deployment that mixes in 0.4.0 keeps its tunnels, and adds to
 
   await switchObjects(rig, /^usage-ledger$/, 'current');
   await sleep(METER_MS);
+  const failures = () => rig.logs.filter(({ message }) => message.includes("tunnel's usage"));
+  expect(failures(), 'a failed reading pauses the next for ten minutes').toEqual([]);
   const before = await priced(rig);
   for (let i = 0; i < 2; i++) await converse(dial(), 0);
   const messages = dollarsOf([{ objectMessages: 4 * MESSAGES }], 0);
+  await expect.poll(async () => (await readings()).length).toBeGreaterThan(1);
   await expect.poll(async () => (await priced(rig)) - before).toBeGreaterThan(0.99 * messages);
   expect(connections()).toBe(2);
-  expect(rig.logs.filter(({ message }) => message.includes("tunnel's usage"))).toEqual([]);
+  expect(failures()).toEqual([]);
 }, 420_000);
