@@ -204,7 +204,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   /**
    * Serves an operation, and encodes its response or rejection. `?suspect=ID` names a leader that the caller could not
-   * reach, and `?from=ID` the calling peer. A peer's group tag precedes either.
+   * reach, and `?from=ID` the calling peer. A peer's group tag precedes either, and `remembered&` the first.
    */
   async #serve(operation: string, body: Uint8Array): Promise<Uint8Array> {
     const [name = '', query] = operation.split('?');
@@ -219,8 +219,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const running = this.#running;
     if (running === undefined)
       return this.#isResting ? encodeFailure('unavailable', 0, this.#lastError.recent) : encodeFailure('notReplica', 0);
-    const id = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
-    const peer = isSuspectRemembered(query) && !running.driver.follows(id) ? 0 : id;
+    const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
+    if (isSuspectRemembered(query) && running.driver.misses(peer)) return encodeFailure('notLeader', peer);
     const isPeer = name === OPERATIONS.raft.name || name === OPERATIONS.state.name;
     return (
       rejectStranger(running.driver, isPeer ? peer : 0, parseTag(query)) ??

@@ -92,21 +92,30 @@ it('builds no chain of calls from watch starts and reads at followers', async ()
   expect(requests.length * 5).toBeLessThan(messages.length);
 });
 
-it('holds no election for a failure that an isolate only remembers', async () => {
-  const create = (name: string) => rig.json(CONFIG_MAPS, { method: 'POST', body: { metadata: { name } }, isolate: 1 });
-  const quiescent = async () => (await statuses()).map((status) => status.quiescent);
+/** Leaves a quiescent group, and an isolate that remembers a failed call to its leader. Returns the term. */
+async function rememberFailure(name: string): Promise<number> {
   await firstLeads();
   const before = await term();
   {
-    await using load = new WriteLoad({ fetch: (path, init) => rig.fetch(path, { ...init, isolate: 0 }) }, 'awake');
+    await using load = new WriteLoad({ fetch: (path, init) => rig.fetch(path, { ...init, isolate: 0 }) }, name);
     await load.progress(20);
     await rig.configure({ faults: [{ kind: 'retryable', from: 'worker-1', to: 'default/main/1' }] });
-    expect(await create('forwarded')).toHaveProperty('kind', 'ConfigMap');
+    await createInSecond(`${name}-forwarded`);
     await rig.configure({ faults: [] });
   }
-  await expect.poll(quiescent).toEqual([true, true, true]);
+  await expect.poll(async () => (await statuses()).map(({ quiescent }) => quiescent)).toEqual([true, true, true]);
   await rig.resetCounts();
-  expect(await create('direct')).toHaveProperty('kind', 'ConfigMap');
+  return before;
+}
+
+async function createInSecond(name: string): Promise<void> {
+  const created = await rig.json(CONFIG_MAPS, { method: 'POST', body: { metadata: { name } }, isolate: 1 });
+  expect(created).toHaveProperty('kind', 'ConfigMap');
+}
+
+it('holds no election for a failure that an isolate only remembers', async () => {
+  const before = await rememberFailure('healed');
+  await createInSecond('direct');
   expect(await term()).toBe(before);
   const proposals = await rig.trace({ from: 'worker-1', operation: /^propose/ });
   expect(proposals.map(({ to }) => to)).toEqual(['default/main/2', 'default/main/1']);
@@ -188,4 +197,18 @@ it('logs an alarm that finds no quorum', async () => {
   await expect.poll(async () => (await rig.replicaStatus(1)).pending.timers).toBe(0);
   await rig.configure({ faults: [{ kind: 'retryable', from: 'default/main/1' }] });
   await expect.poll(() => logged('alarm of default/main/1 failed')).not.toEqual([]);
+});
+
+it('finds a remembered suspect silent by a survey, without waiting for a timeout', async () => {
+  const before = await rememberFailure('silent');
+  const first = 'default/main/1';
+  await rig.configure({
+    faults: [
+      { kind: 'silent', to: first },
+      { kind: 'silent', from: first },
+    ],
+  });
+  await createInSecond('failed-over');
+  expect((await rig.replicaStatus(2)).term).toBeGreaterThan(before);
+  expect(logged('although a majority of the replicas responds')).not.toEqual([]);
 });

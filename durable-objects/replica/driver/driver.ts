@@ -327,9 +327,9 @@ export class Driver {
     return this.#stopped ? Promise.reject(new Rejection('unavailable')) : this.#proposer.outcomeOf(head);
   }
 
-  /** See {@link LeaderSearch.follows}. */
-  follows(suspect: number): boolean {
-    return this.#search.follows(suspect);
+  /** See {@link LeaderSearch.misses}. */
+  misses(suspect: number): boolean {
+    return this.#search.misses(suspect);
   }
 
   /**

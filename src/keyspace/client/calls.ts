@@ -76,6 +76,8 @@ interface Progress {
   suspect: number;
   /** Whether the suspect comes from an earlier call. It does until a replica has responded. */
   isRemembered?: boolean;
+  /** Whether a follower declined to forward on those grounds, which is no failure of the leader. */
+  wasSentBack?: boolean;
   mayBeDone: boolean;
   failures: number;
   /** Replicas that reported an overload; they are not called again. */
@@ -199,8 +201,10 @@ export class Calls {
     const { memory } = this.#route;
     progress.isRemembered = false;
     // A quiescent follower does not forward, so this call must find out whether the leader is still unreachable.
-    if (isRemembered && status === 'notLeader') [progress.suspect, memory.relay] = [0, undefined];
-    else if (leader !== suspect || target === suspect) memory.relay = undefined;
+    if (isRemembered && status === 'notLeader') {
+      [progress.suspect, progress.wasSentBack, memory.relay] = [0, true, undefined];
+      memory.contact.forget(suspect);
+    } else if (leader !== suspect || target === suspect) memory.relay = undefined;
     else if (status === 'ok' && failures > 0)
       [memory.leader, memory.relay] = [leader, { leader, follower: target, at: this.#deps.now() }];
   }
@@ -211,7 +215,7 @@ export class Calls {
     progress.fault = storageErrorOf(storageErrorCode(error), progress.target) ?? progress.fault;
     progress.mayBeDone ||= call.writes;
     // After a restart the same object serves again, so suspecting it would only move the leader away.
-    progress.repeat = progress.failures === 0 && isRetryable(error);
+    progress.repeat = progress.failures === (progress.wasSentBack ? 1 : 0) && isRetryable(error);
     if (progress.repeat) return;
     if (!isOverloaded(error)) [progress.suspect, progress.isRemembered] = [progress.target, false];
     else if (call.relaxed) progress.overloaded.push(progress.target);

@@ -194,8 +194,11 @@ describe('keyspace client', () => {
     expect(await propose()).toEqual(['2 propose?remembered&suspect=1']);
     replicas[2] = (operation, body) => (operation.includes('remembered') ? follows(1) : forwarded)(operation, body);
     expect(await propose()).toEqual(['2 propose?remembered&suspect=1', '1 propose', '2 propose?suspect=1']);
-    replicas[1] = forwarded;
-    expect(await propose()).toEqual(['2 propose?remembered&suspect=1', '1 propose']);
+    replicas[1] = () => {
+      replicas[1] = forwarded;
+      return Promise.reject(Object.assign(new Error('reset'), { retryable: true }));
+    };
+    expect(await propose()).toEqual(['2 propose?remembered&suspect=1', '1 propose', '1 propose']);
     expect(await propose()).toEqual(['1 propose']);
   });
 

@@ -42,7 +42,7 @@ export class LeaderSearch {
    */
   find(suspect: number, now: number): Promise<void> | undefined {
     const node = this.#node;
-    const lost = suspect !== 0 && !node.hearsLeader && node.leader === suspect && !node.isLeader;
+    const lost = this.misses(suspect);
     if (node.leader !== 0 && !lost) return undefined;
     const rank = node
       .status()
@@ -70,6 +70,12 @@ export class LeaderSearch {
   follows(suspect: number): boolean {
     const node = this.#node;
     return suspect !== 0 && node.leader === suspect && !node.isLeader && node.hearsLeader;
+  }
+
+  /** Whether a leader that a caller could not reach is silent here too, which is a reason for an election. */
+  misses(suspect: number): boolean {
+    const node = this.#node;
+    return suspect !== 0 && node.leader === suspect && !node.isLeader && !node.hearsLeader;
   }
 
   /** Releases all waiters, because a leader is known or the driver has stopped. */
