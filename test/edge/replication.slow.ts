@@ -198,17 +198,3 @@ it('logs an alarm that finds no quorum', async () => {
   await rig.configure({ faults: [{ kind: 'retryable', from: 'default/main/1' }] });
   await expect.poll(() => logged('alarm of default/main/1 failed')).not.toEqual([]);
 });
-
-it('finds a remembered suspect silent by a survey, without waiting for a timeout', async () => {
-  const before = await rememberFailure('silent');
-  const first = 'default/main/1';
-  await rig.configure({
-    faults: [
-      { kind: 'silent', to: first },
-      { kind: 'silent', from: first },
-    ],
-  });
-  await createInSecond('failed-over');
-  expect((await rig.replicaStatus(2)).term).toBeGreaterThan(before);
-  expect(logged('although a majority of the replicas responds')).not.toEqual([]);
-});

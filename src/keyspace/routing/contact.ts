@@ -39,9 +39,10 @@ export class Contact {
     if (this.#survey?.delays.has(id) === false) this.#survey.delays.set(id, Date.now() - this.#survey.at);
   }
 
-  /** The next slow call to this replica starts a survey. */
+  /** Makes the next call to this replica go out, and start a new survey if it is slow. */
   forget(id: number): void {
     this.#heardAt.delete(id);
+    this.#survey = undefined;
   }
 
   isRecent(id: number): boolean {
@@ -58,7 +59,6 @@ export class Contact {
   /** Whether a majority of `members` responded to the survey a grace period ago, and replica `id` has not. */
   isSilent(id: number, members: number): boolean {
     if (this.#survey === undefined || this.isRecent(id) || !isWithin(SURVEY_MS, this.#survey.at)) return false;
-    if (this.#survey.delays.has(id)) return false;
     const majorityMs = [...this.#survey.delays.values()][members >> 1] ?? Infinity;
     return Date.now() - this.#survey.at >= majorityMs + Math.max(GRACE_MS, 2 * majorityMs);
   }
