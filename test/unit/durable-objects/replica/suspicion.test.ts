@@ -40,7 +40,11 @@ beforeEach(async () => {
 });
 
 const healthyRoute = () => routeTo(objects.env(), 'default', 'main', MEMBERS);
-const status = async () => (await run(call(healthyRoute().link(2), OPERATIONS.status, undefined, 1_000))).result();
+
+async function status() {
+  const response = await run(call(healthyRoute().link(2), OPERATIONS.status, undefined, 1_000));
+  return response.result() as { term: number; leader: number; quiescent: boolean };
+}
 
 /** One call fails while the group is busy. Returns the term once the fault is over and the group is quiescent. */
 async function rememberFailure(kind: keyof typeof FAULTS): Promise<number> {
