@@ -37,7 +37,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-go@v6
         with:
-          go-version-file: test/reference/go.mod
+          go-version-file: test/clients/go/go.mod
           cache: false
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -54,9 +54,8 @@ function missingFeature([command = '--help', ...rest]) {
   if (command === 'script' && !isCurrentNode) return 'This script';
   if (LOCAL_COMMAND.test(command) || rest.includes('--help') || rest.includes('--help-all')) return undefined;
   if (!supportsProxies && (process.env.HTTPS_PROXY || process.env.https_proxy)) return 'HTTPS_PROXY';
-  if (isNodeAtLeast('22.13')) return undefined;
-  if (rest.some((arg) => arg.startsWith('--from-kubeconfig'))) return '--from-kubeconfig';
-  return WRANGLER_COMMANDS.includes(command) ? 'wrangler' : undefined;
+  if (!isNodeAtLeast('22.13') && rest.some((arg) => arg.startsWith('--from-kubeconfig'))) return '--from-kubeconfig';
+  return !isNodeAtLeast('22.19') && WRANGLER_COMMANDS.includes(command) ? 'wrangler' : undefined;
 }
 
 /**

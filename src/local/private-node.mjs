@@ -7,6 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import { runNpm } from './npm.mjs';
 import { NODE_PACKAGE, userCacheFolder } from './platform/system.mjs';
 
+/** Later releases need libatomic, which a machine with an older Node.js may lack. */
 const MAJOR = '24';
 const FILE = join(`${NODE_PACKAGE.name}-${MAJOR}`, basename(NODE_PACKAGE.binary));
 
@@ -33,9 +34,9 @@ export const nodeInCache = () => join(userCacheFolder(), 'gunwale', FILE);
 export function findNode(root) {
   if (process.env.GUNWALE_NODE) return process.env.GUNWALE_NODE;
   if (isCurrentNode) return undefined;
-  const own = [join(root, 'node_modules/node', NODE_PACKAGE.binary), nodeInPackage(root)].find(existsSync);
+  if (existsSync(nodeInPackage(root))) return nodeInPackage(root);
   try {
-    return own ?? [nodeInCache()].find(existsSync);
+    return [nodeInCache()].find(existsSync);
   } catch {
     // The user has no home folder.
     return undefined;

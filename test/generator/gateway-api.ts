@@ -12,7 +12,7 @@ function main(): void {
   const { values, positionals } = parseArgs({ options: { check: { type: 'boolean' } }, allowPositionals: true });
   const [folder, ...extra] = positionals;
   if (folder === undefined || extra.length > 0)
-    throw new Error('Name one checkout of Gateway API: npx node test/generator/gateway-api.ts FOLDER [--check].');
+    throw new Error('Name one checkout of Gateway API: node test/generator/gateway-api.ts FOLDER [--check].');
   const [text, target] = [gatewayTable(folder), join(CHECKOUT, TABLE)];
   if (values.check) {
     const failures = readFileSync(target, 'utf8') === text ? [] : [`${TABLE} differs from what ${folder} generates`];

@@ -1,22 +1,22 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 
 const seed = Number(process.env.PROPERTY_SEED ?? 1);
 const numRuns = Number(process.env.PROPERTY_RUNS ?? 1000);
 
 /** Checks a property on inputs that depend only on the seed. */
-export function forAll<T>(inputs: fc.Arbitrary<T>, property: (input: T) => void): void {
-  fc.assert(fc.property(inputs, property), { seed, numRuns });
+export async function forAll<T>(inputs: fc.Arbitrary<T>, property: (input: T) => void): Promise<void> {
+  await fc.assert(fc.property(inputs, property), { seed, numRuns });
 }
 
 /** Every input gives a value or a clean error. Both must occur, or the inputs do not exercise the parser. */
-export function valueOrCleanError<T>(
+export async function valueOrCleanError<T>(
   inputs: fc.Arbitrary<T>,
   parse: (input: T) => unknown,
   isClean: (error: unknown) => boolean,
-): void {
+): Promise<void> {
   const seen = { value: false, error: false };
-  forAll(inputs, (input) => {
+  await forAll(inputs, (input) => {
     try {
       parse(input);
       seen.value = true;

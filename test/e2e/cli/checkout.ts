@@ -4,7 +4,7 @@ import { delimiter, join } from 'node:path';
 import { projectFile } from '../../../src/local/project.ts';
 import { launch, outputOf } from './run.ts';
 
-/** PATH as in the user's shell: `node` is the machine's own, not the Node.js 24 of node_modules. */
+/** PATH as in the user's shell, without the folders that npm adds. */
 export const PATH = process.env
   .PATH!.split(delimiter)
   .filter((folder) => !folder.includes('node_modules'))

@@ -12,7 +12,7 @@ import { npm } from './installation.ts';
 import { launch, outputOf } from './run.ts';
 
 const MAX_MEGABYTES = 280;
-const VERSIONS = [20, 22, 24];
+const VERSIONS = [20, 22, 24, 26];
 const tools = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const tarball = join(tools, 'gunwale.tgz');
 let registry: string;
@@ -74,7 +74,7 @@ describe.each(VERSIONS)('Node.js %i', (version) => {
     await outputOf(online(manager!, ...args, `gunwale@file:${tarball}`));
 
     const hasPrivateNode = version < 24 && install === 'npm install';
-    const protocol = version === 24 || hasPrivateNode ? 'h2' : 'http/1.1';
+    const protocol = version >= 24 || hasPrivateNode ? 'h2' : 'http/1.1';
     expect(await outputOf(offline('library'))).toContain(`${version} ${protocol} node/simulated-`);
     expect(await outputOf(offline('command'))).toContain('kube-system');
     expect(existsSync(join(project, 'node_modules/.bin/node'))).toBe(false);

@@ -87,7 +87,7 @@ async function run(command: string, path: string): Promise<string> {
 // Version 2 of the client does not load in Node.js 20.
 describe.each([
   ["the machine's Node.js", [], '1'],
-  ['Node.js 24', [dirname(process.execPath)], '2'],
+  ["the runner's Node.js", [dirname(process.execPath)], '2'],
 ])('in %s', (_, first, clientVersion) => {
   beforeAll(async () => void (await npm(project, 'install', `@kubernetes/client-node@${clientVersion}`)));
   const path = [...first, dirname(process.env.KUBECTL!), PATH].join(delimiter);

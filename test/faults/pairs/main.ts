@@ -78,7 +78,7 @@ for (const [index, each] of cases.entries()) {
   if (index % AGAIN_EVERY === AGAIN_EVERY - 1 && (await play(code, plan)).digest !== digest)
     faults.push({ check: 'client', message: 'the case went differently when it was played again' });
   report(name, faults);
-  if (faults.length > 0) console.log(`     again: npx node test/faults/pairs/main.ts ${flags} --case ${name}`);
+  if (faults.length > 0) console.log(`     again: node test/faults/pairs/main.ts ${flags} --case ${name}`);
   counts.stale += Number(staleRun !== undefined);
   counts.rejections += rejections;
   counts.calls += calls;

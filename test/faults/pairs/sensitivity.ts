@@ -49,7 +49,7 @@ for (const [index, each] of casesOf('pairs', seed).entries()) {
     missing.delete(kind);
     tally.verify(`${kind}: case ${index + 1} of the suite`, []);
     console.log(`     ${describeFault(fault)}`);
-    console.log(`     again: npx node test/faults/pairs/main.ts --seed ${seed} --released --case ${nameOf(each)}`);
+    console.log(`     again: node test/faults/pairs/main.ts --seed ${seed} --released --case ${nameOf(each)}`);
   }
 }
 for (const kind of missing.keys()) tally.verify(kind, ['not found']);

@@ -1,5 +1,5 @@
 /** Runs before each unit test file. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll } from 'vitest';
 import { removeFileFolder } from '../temporary.ts';
 

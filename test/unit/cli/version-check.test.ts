@@ -11,7 +11,7 @@ const ORDINARY_TIMEOUT_MS = 200;
 test('a change of version still waits for its check after an ordinary write has timed out', async () => {
   const checked = Promise.withResolvers<void>();
   const server = createServer(await issue('CN=localhost'), (_, response) => {
-    checked.promise.then(() => response.end('{"kubernetesVersion":"1.36"}'));
+    void checked.promise.then(() => response.end('{"kubernetesVersion":"1.36"}'));
   });
   onTestFinished(() => void server.close().closeAllConnections());
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { builtinRow } from '../../../src/apiserver/admission/lookup.ts';
 import { keyOf } from '../../../src/apiserver/resources/keys.ts';
@@ -135,7 +135,7 @@ test('one call serves all reads after a write', async () => {
   expect(rig.calls).toBe(1);
 });
 
-test('the differences of two snapshots turn one into the other', () => {
+test('the differences of two snapshots turn one into the other', async () => {
   const edits = fc.array(fc.tuple(fc.nat(400), fc.option(fc.nat(3), { nil: undefined, freq: 3 })), {
     size: 'max',
     maxLength: 300,
@@ -166,7 +166,7 @@ test('the differences of two snapshots turn one into the other', () => {
     expect([...summaries.keys()]).toEqual([...model.keys()].sort());
     expect(summaries.bytes).toBe(new Summaries().with(new Map(summaries.all.map((one) => [one.key, one]))).bytes);
   });
-  fc.assert(property, { seed: 1, numRuns: 60 });
+  await fc.assert(property, { seed: 1, numRuns: 60 });
 });
 
 test.each([

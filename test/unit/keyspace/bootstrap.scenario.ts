@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IdentityStore } from '../../../durable-objects/replica/sql/identity.ts';
 import { firstRow, type Sql } from '../../../durable-objects/replica/sql/sql.ts';
@@ -141,7 +141,7 @@ describe('the first members of a group', () => {
       { weight: 1, arbitrary: fc.record({ type: fc.constant('lose' as const), id: fc.constantFrom(1, 2) }) },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(event, { minLength: 60, maxLength: 200 }), async (events) => {
+      fc.property(fc.array(event, { minLength: 60, maxLength: 200 }), async (events) => {
         const disks = new Disks();
         const underWay: (() => void)[] = [];
         const ask = (id: number, step: BootstrapStep) =>

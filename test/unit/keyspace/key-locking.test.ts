@@ -1,4 +1,5 @@
-import fc, { type Scheduler } from 'fast-check';
+import type { Scheduler } from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeyLocking, type Platform, type WriteQueues } from '../../../src/keyspace/layers/key-locking.ts';
 import { realTime } from '../../../src/keyspace/layers/write-queue.ts';
@@ -146,14 +147,14 @@ describe('changes in turn', () => {
       expect(shard.lines.size).toBe(0);
     };
     const numbers = [fc.integer({ min: 1, max: 12 }), fc.integer({ min: 0, max: 4 })] as const;
-    await fc.assert(fc.asyncProperty(fc.scheduler(), ...numbers, fc.array(fault, { maxLength: 8 }), run), {
+    await fc.assert(fc.property(fc.scheduler(), ...numbers, fc.array(fault, { maxLength: 8 }), run), {
       numRuns: 300,
     });
   });
 
   it('commits the changes of all who wait as one batch', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.scheduler(), async (scheduler) => {
+      fc.property(fc.scheduler(), async (scheduler) => {
         const shard = new Shard(scheduler, [], () => false);
         await shard.start();
         const turns = Array.from({ length: 30 }, () => shard.client());

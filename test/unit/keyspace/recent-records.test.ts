@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CachingKeyspace, RecentRecords } from '../../../src/keyspace/layers/recent-records.ts';
 import type { Batch, Keyspace } from '../../../src/protocol/storage/keyspace.ts';
@@ -69,7 +69,7 @@ describe('records that an isolate remembers', () => {
       lost: fc.constantFrom(false, false, true),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const shard = memoryKeyspace();
         let now = 0;
         let lost = false;

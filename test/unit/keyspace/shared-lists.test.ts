@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { ListMemory, SharedLists } from '../../../src/keyspace/layers/shared-lists.ts';
 import {
@@ -225,7 +225,7 @@ describe('lists that are asked for at the same time', () => {
   test('are as fresh as if each had been read for itself', async () => {
     const step = fc.constantFrom('write', 'write elsewhere', 'list', 'end');
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const inner = new Slow();
         const { request, reads } = isolate(inner);
         const checks: Promise<void>[] = [];

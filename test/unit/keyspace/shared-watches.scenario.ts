@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Feeds } from '../../../src/keyspace/layers/feeds.ts';
 import { SharedWatches } from '../../../src/keyspace/layers/shared-watches.ts';
@@ -260,7 +260,7 @@ const INTERESTS: { prefix: string; selector?: Selector }[] = [
 
 test('what a shared watch shows is what one of its own shows', async () => {
   await fc.assert(
-    fc.asyncProperty(steps, async (script) => {
+    fc.property(steps, async (script) => {
       const { keyspace, watch } = isolate();
       const pairs: { shared: Reader; own: Reader; slow: boolean }[] = [];
       let revision = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeCommand,
@@ -66,8 +66,8 @@ const record = fc
   .map(([key, m, v, created, modified]) => stampRecord(encodeBody(key, m, v), created, modified));
 
 describe('binary codec', () => {
-  it('keeps primitives', () => {
-    fc.assert(
+  it('keeps primitives', async () => {
+    await fc.assert(
       fc.property(revision, fc.double(), text, value, (integer, double, string, bytes) => {
         const reader = new Reader(new Writer(1).varint(integer).f64(double).string(string).bytes(bytes).finish());
         expect([reader.varint(), reader.f64(), reader.string(), reader.bytes()]).toEqual([
@@ -81,8 +81,8 @@ describe('binary codec', () => {
     );
   });
 
-  it('keeps records', () => {
-    fc.assert(
+  it('keeps records', async () => {
+    await fc.assert(
       fc.property(text, meta, value, revision, revision, (key, m, v, createRevision, modRevision) => {
         const stored = stampRecord(encodeBody(key, m, v), createRevision, modRevision);
         const decoded = decodeRecord(stored);
@@ -102,9 +102,9 @@ describe('binary codec', () => {
     );
   });
 
-  it('keeps proposals', () => {
+  it('keeps proposals', async () => {
     const id = new Uint8Array(PROPOSAL_ID_LENGTH).fill(200);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(condition), fc.array(operation), fc.option(revision), (conditions, operations, policy) => {
         const payload = encodeProposal(id, { conditions, operations }, policy ?? undefined);
         const command = decodeCommand(encodeEntry(KIND.batch, 42, payload));
@@ -126,8 +126,8 @@ describe('binary codec', () => {
     );
   });
 
-  it('keeps lists and their selectors', () => {
-    fc.assert(
+  it('keeps lists and their selectors', async () => {
+    await fc.assert(
       fc.property(text, selector, fc.nat(), revision, fc.boolean(), (prefix, chosen, limit, at, keysOnly) => {
         const request = {
           prefix,
@@ -151,8 +151,8 @@ describe('binary codec', () => {
     );
   });
 
-  it('keeps answers', () => {
-    fc.assert(
+  it('keeps answers', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.option(record)), revision, revision, fc.nat(), (some, now, policy, leader) => {
         const records = some.map((bytes) => bytes ?? undefined);
         const got = decodeResponse(encodeGetResponse(leader, now, policy, records));
@@ -182,9 +182,9 @@ describe('binary codec', () => {
     });
   });
 
-  it('keeps watch specs and frames', () => {
+  it('keeps watch specs and frames', async () => {
     const start = { type: 'state' as const, revision: 3, after: '/registry/pods/n/a' };
-    fc.assert(
+    await fc.assert(
       fc.property(text, selector, fc.array(record, { minLength: 1 }), revision, (prefix, chosen, records, through) => {
         expect(decodeSpec(encodeSpec({ prefix, selector: chosen, start }))).toEqual({
           prefix,

@@ -1,5 +1,5 @@
 // Frames between Workers and replicas. None of these formats is recursive. Raft frames: test/unit/durable-objects/raft/codec.test.ts.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LOOPS } from '../../../src/protocol/services/control-loops.ts';
 import * as seats from '../../../src/protocol/services/seats.ts';
@@ -57,9 +57,9 @@ const FORMATS: [decode: (bytes: Uint8Array) => unknown, valid: Uint8Array][] = [
 
 test.each(FORMATS.map(([decode, valid]) => ({ name: decode.name, decode, valid })))(
   '$name gives a value or a RangeError for any bytes',
-  ({ decode, valid }) => {
+  async ({ decode, valid }) => {
     const isClean = (error: unknown): boolean => error instanceof RangeError && !/call stack/.test(error.message);
-    valueOrCleanError(fc.oneof(damagedBytes(fc.constant(valid)), fc.uint8Array()), decode, isClean);
+    await valueOrCleanError(fc.oneof(damagedBytes(fc.constant(valid)), fc.uint8Array()), decode, isClean);
   },
 );
 

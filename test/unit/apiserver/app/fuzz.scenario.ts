@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, test, vi } from 'vitest';
 import { type TestApp, testApp } from '../../../support/app.ts';
 import { samples } from './fuzz-samples.ts';
@@ -521,7 +521,7 @@ test('whatever a request says, it is answered, and never as a fault of the serve
   const logged = vi.spyOn(console, 'error').mockReturnValue(undefined);
   vi.spyOn(console, 'warn').mockReturnValue(undefined);
   await fc.assert(
-    fc.asyncProperty(request, async ({ method, path: at, query: asked, headers: given, body: wanted, typed }) => {
+    fc.property(request, async ({ method, path: at, query: asked, headers: given, body: wanted, typed }) => {
       const url = new URL('https://test');
       const target = `${at}${asked === '' ? '' : `?${asked}`}`;
       let sent: Request;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { authorizeByRbac } from '../../../../src/apiserver/authz/rbac.ts';
 import type { Attributes } from '../../../../src/apiserver/policy/authorizer.ts';
@@ -145,9 +145,9 @@ function twin(all: readonly Policy[], a: Attributes): boolean {
   return false;
 }
 
-test('decides as its naive twin does, for 10,000 random policies', () => {
+test('decides as its naive twin does, for 10,000 random policies', async () => {
   let allowed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(policies, fc.array(request, { minLength: 4, maxLength: 4 }), (all, requests) => {
       const entries = all
         .map((one) => rbacEntry(one as unknown as JsonObject))

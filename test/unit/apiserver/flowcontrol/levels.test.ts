@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeatLedger, shareOf } from '../../../../durable-objects/replica/driver/seat-ledger.ts';
 import { Estimates } from '../../../../src/apiserver/flowcontrol/estimate.ts';
@@ -234,9 +234,9 @@ describe('seats of isolates under load', () => {
     expect(level(1).seats).toBe(10);
   });
 
-  it('go to each as far as it needs them, and beyond that evenly', () => {
+  it('go to each as far as it needs them, and beyond that evenly', async () => {
     const parts = fc.tuple(fc.integer({ min: 1, max: 500 }), fc.array(fc.nat(600), { minLength: 1, maxLength: 8 }));
-    fc.assert(
+    await fc.assert(
       fc.property(parts, ([seats, wanted]) => {
         const granted = wanted.map((own, i) => shareOf(seats, own, wanted.toSpliced(i, 1)));
         expect(granted.reduce((a, b) => a + b)).toBeLessThanOrEqual(seats);

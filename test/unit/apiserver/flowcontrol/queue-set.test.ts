@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deal, QueueSet, type Ticket } from '../../../../src/apiserver/flowcontrol/queue-set.ts';
 
 const ticket = (flow: string, seats = 1): Ticket => ({ flow, seats, arrived: 0, started: undefined, queue: -1 });
 
 describe('shuffle sharding', () => {
-  it('deals hands of different queues', () => {
-    fc.assert(
+  it('deals hands of different queues', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.integer({ min: 1, max: 128 }), (hash, deck) => {
         const hand = deal(hash, deck, 6);
         expect(new Set(hand).size).toBe(Math.min(6, deck));
@@ -79,7 +79,7 @@ class Server {
 }
 
 describe('fair queuing', () => {
-  it('runs every request that it has taken once, and never in more seats than there are', () => {
+  it('runs every request that it has taken once, and never in more seats than there are', async () => {
     const run = (arrivals: Arrival[], total: number) => {
       const server = new Server(total);
       let taken = 0;
@@ -94,7 +94,7 @@ describe('fair queuing', () => {
       expect(server.done).toBe(taken);
       expect(server.set.waiting).toBe(0);
     };
-    fc.assert(fc.property(fc.array(arrival, { maxLength: 80 }), fc.integer({ min: 1, max: 6 }), run));
+    await fc.assert(fc.property(fc.array(arrival, { maxLength: 80 }), fc.integer({ min: 1, max: 6 }), run));
   });
 
   it('does not let a flood of one flow stand before the requests of another', () => {

@@ -1,5 +1,5 @@
 /** Properties of the edge's parsers and templates. Set PROPERTY_SEED and PROPERTY_RUNS to search further. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { clusterIdIn, labelOf, tenantOfLabel } from '../../../../src/apiserver/config/ingress-names.ts';
 import { readAnnotations } from '../../../../src/apiserver/ingress/annotations.ts';
@@ -56,7 +56,7 @@ function rulesOf(...all: [annotations: Record<string, string>, path: string][]) 
   return { rules, site: [...rules.sites.values()][0]! };
 }
 
-test('the delivered path is the matched one, also to a URL parser', () => {
+test('the delivered path is the matched one, also to a URL parser', async () => {
   const check = (path: string): void => {
     const target = parseTarget(`https://h${path}`);
     const bytes = (text: string) => unescape(text.replace(/%u/g, '%25u')).replace(/[/\\]+/g, '/');
@@ -66,10 +66,10 @@ test('the delivered path is the matched one, also to a URL parser', () => {
     ).toEqual([]);
     expect(parseTarget(`https://h${target.path}`)).toEqual(target);
   };
-  valueOrCleanError(paths, check, isClientError);
+  await valueOrCleanError(paths, check, isClientError);
 });
 
-test('no spelling of a protected path is served', () => {
+test('no spelling of a protected path is served', async () => {
   const { rules, site } = rulesOf([{}, '/'], [{ 'auth-type': 'basic' }, '/admin']);
   let closed = 0;
   const check = (path: string): void => {
@@ -82,11 +82,11 @@ test('no spelling of a protected path is served', () => {
     closed++;
     expect(protectionOf(rules, site, matched, routeFor(rules, site, matched))).toContain('auth-type');
   };
-  valueOrCleanError(paths, check, isClientError);
+  await valueOrCleanError(paths, check, isClientError);
   expect(closed).toBeGreaterThan(20);
 });
 
-test('templates give bounded, printable text without a secret, in bounded steps', () => {
+test('templates give bounded, printable text without a secret, in bounded steps', async () => {
   const variables = `$1 \${2} $args $uri $request_uri $http_cookie $cookie_CF_Authorization $http_cf_access_jwt_assertion $http_referer $http_x_forwarded_for $http_long $arg_a / ? é $`;
   const templates = fc
     .tuple(joined(variables.split(' '), 4), fc.constantFrom(1, 1, 20))
@@ -124,10 +124,10 @@ test('templates give bounded, printable text without a secret, in bounded steps'
     for (const text of texts)
       expect(text !== undefined && (text.length > MAX_TARGET_LENGTH || /[^\x21-\x7e]|SECRET/.test(text))).toBe(false);
   };
-  valueOrCleanError(fc.tuple(names, templates, paths, queries, cookies), check, isClientError);
+  await valueOrCleanError(fc.tuple(names, templates, paths, queries, cookies), check, isClientError);
 });
 
-test('a lenient server finds a prefixed cookie only if a strict one does', () => {
+test('a lenient server finds a prefixed cookie only if a strict one does', async () => {
   const tokens = [
     '__Host-a',
     '__Host-a=x',
@@ -144,7 +144,7 @@ test('a lenient server finds a prefixed cookie only if a strict one does', () =>
     ',',
   ];
   let found = 0;
-  forAll(joined(tokens), (header) => {
+  await forAll(joined(tokens), (header) => {
     const lenient = applicationCookies(header)
       .split(/[;,]/)
       .map((pair) => pair.replace(/^[\s=]+/, '').split('='))
@@ -168,10 +168,10 @@ const HARMLESS = [
   '\n',
 ];
 
-test('a restriction is found wherever it stands among harmless directives', () => {
+test('a restriction is found wherever it stands among harmless directives', async () => {
   const restrictions = fc.constantFrom('deny all;', 'return 302 /login;', 'auth_request /a;', "'deny' all;", 'novel;');
   const wrappers = fc.constantFrom(['', ''], ['if ($request_method = OPTIONS) {', '}'], ['location / {', '}']);
-  forAll(
+  await forAll(
     fc.tuple(joined(HARMLESS, 4), restrictions, joined(HARMLESS, 4), wrappers),
     ([before, restriction, after, [open, close]]) => {
       expect(isHarmlessNginx(open + before + after + close)).toBe(true);
@@ -180,21 +180,21 @@ test('a restriction is found wherever it stands among harmless directives', () =
   );
 });
 
-test('a damaged snippet gives no error, and a directive after it is never missed', () => {
+test('a damaged snippet gives no error, and a directive after it is never missed', async () => {
   const verdicts = new Set<boolean>();
-  forAll(damagedText(joined(HARMLESS, 4), ['"', "'", '\\', '{', '}', ';', '#', '$', '\n']), (code) => {
+  await forAll(damagedText(joined(HARMLESS, 4), ['"', "'", '\\', '{', '}', ';', '#', '$', '\n']), (code) => {
     verdicts.add(isHarmlessNginx(code));
     expect(isHarmlessNginx(`${code}\n ;\ndeny all;`)).toBe(false);
   });
   expect(verdicts.size).toBe(2);
 });
 
-test('any annotation and pattern is planned in bounded steps, and a protection is never lost', () => {
+test('any annotation and pattern is planned in bounded steps, and a protection is never lost', async () => {
   const names =
     'rewrite-target app-root affinity session-cookie-name upstream-hash-by server-snippet canary __proto__ konghq.com/x';
   const values = damagedText(fc.constantFrom('/$1', 'cookie', 'true', 'a;'), ['$', '${', '\r\n', ';', '\u2000']);
   const patterns = joined(['(', ')', '(?:', '(?!', '[', ']', '.*', 'a', '|', '{9}', '\\', '$', '?', 'é']);
-  forAll(
+  await forAll(
     fc.tuple(fc.dictionary(fc.constantFrom(...names.split(' ')), values, { maxKeys: 3 }), patterns),
     ([given, pattern]) => {
       const annotations = { ...given, 'use-regex': 'true', 'auth-url': 'https://SECRET.example' };
@@ -213,11 +213,11 @@ test('any annotation and pattern is planned in bounded steps, and a protection i
   );
 });
 
-test('a damaged host leads to a cluster only by its whole id', () => {
+test('a damaged host leads to a cluster only by its whole id', async () => {
   const uid = tenantUidOf('0f8fad5b-d9cb-469f-a165-70867728950e');
   const label = labelOf(uid, { metadata: { namespace: 'default', name: 'web' } }, '');
   const outcomes = new Set<boolean>();
-  forAll(damagedText(fc.constant(`${label}.apps.example`), ['.', '-', ':', 'A', '0', '\u212a', '\n']), (host) => {
+  await forAll(damagedText(fc.constant(`${label}.apps.example`), ['.', '-', ':', 'A', '0', '\u212a', '\n']), (host) => {
     const found = labelBelow(host, 'apps.example');
     const isOwn = found !== undefined && tenantOfLabel(found) === uid;
     outcomes.add(isOwn);
@@ -240,7 +240,7 @@ test('a damaged link opens nothing, and no link reaches a pod', async () => {
     const { status } = await edge.visit(url, { headers: { cookie: `__Host-gunwale-link=${given}` } });
     expect(given.replace(/\s/g, '').includes(signed) ? [200, 403] : [403]).toContain(status);
   };
-  await fc.assert(fc.asyncProperty(damagedText(fc.constant(token), ['.', '=', ';', 'A', ' ', '%']), visit), {
+  await fc.assert(fc.property(damagedText(fc.constant(token), ['.', '=', ';', 'A', ' ', '%']), visit), {
     numRuns: 200,
   });
   expect(edge.deliveries.length).toBeGreaterThan(0);

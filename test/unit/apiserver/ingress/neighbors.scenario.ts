@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { ReviewSource } from '../../../../src/apiserver/ingress/gateway/review-source.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
@@ -125,7 +125,7 @@ test('a write gets the same warnings from its neighbors as from the whole table'
   const seen = { narrowed: 0, conflicts: new Set<string>() };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { edge } = await prepared();
-    const all = fc.sample(fc.noBias(fc.oneof(ingress, route)), { seed, numRuns: OBJECTS + TRIALS });
+    const all = await fc.sample(fc.noBias(fc.oneof(ingress, route)), { seed, numRuns: OBJECTS + TRIALS });
     for (const [i, { path, body }] of all.entries()) {
       const object = { ...body, metadata: { ...body.metadata, name: `n${i}` } };
       const write = async (query: string): Promise<string> =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { currentPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
@@ -69,7 +69,7 @@ const plain = async (tenant: string, keyspace: ReturnType<typeof memoryKeyspace>
 };
 
 test('a bundle that followed every change is the same as one that is read anew', async () => {
-  const run = fc.asyncProperty(
+  const run = fc.property(
     fc.array(fc.array(change, { minLength: 1, maxLength: 4 }), { maxLength: 12 }),
     async (batches) => {
       const keyspace = memoryKeyspace();

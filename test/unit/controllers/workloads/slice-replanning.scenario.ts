@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { keyOf } from '../../../../src/apiserver/resources/keys.ts';
 import { SLICE_ACCOUNT } from '../../../../src/apiserver/resources/workload-triggers/network.ts';
@@ -177,7 +177,7 @@ test('a plan from kept state writes what a full plan writes', { timeout: 120_000
   const change = fc.tuple(fc.constantFrom(...Object.keys(CHANGES)), fc.nat(9_999));
   const rounds = fc.array(fc.array(change, { minLength: 1, maxLength: 3 }), { minLength: 40, maxLength: 40 });
   await fc.assert(
-    fc.asyncProperty(fc.noBias(rounds), async (all) => {
+    fc.property(fc.noBias(rounds), async (all) => {
       const scene = await Scene.make();
       for (const round of all) {
         for (const [name, n] of round) await CHANGES[name]!(scene, n);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { countKeys, type KeyCounts } from '../../../../durable-objects/keyspace/counts.ts';
 import { ReadServer } from '../../../../durable-objects/replica/driver/reads/read-server.ts';
@@ -19,7 +19,7 @@ function count({ state }: CountedStore, earlier?: KeyCounts, prefixes = PREFIXES
 
 const withPods = (length: number): CountedStore => new CountedStore().write(times(length, (i) => put(`${PODS}a/${i}`)));
 
-it('agrees with a list after any writes, restarts, compactions and changes of the prefixes', () => {
+it('agrees with a list after any writes, restarts, compactions and changes of the prefixes', async () => {
   const key = fc.tuple(fc.constantFrom(...PREFIXES, '/registry/podsx/'), fc.nat(3)).map((parts) => parts.join('a/'));
   const step = fc.tuple(
     fc.constantFrom('put', 'put', 'delete', 'wake', 'compact', 'count'),
@@ -39,7 +39,7 @@ it('agrees with a list after any writes, restarts, compactions and changes of th
       }
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 30 });
+  await fc.assert(property, { seed: 1, numRuns: 30 });
 });
 
 it('reads one row per change since the last count, and no record', () => {
@@ -68,7 +68,7 @@ it('counts again if the history is compacted between two steps', () => {
   let steps = 0;
   const { counts } = count(store.wake(), first, PREFIXES, () => {
     steps++;
-    for (store.compact(); store.state.sweep(true); );
+    for (store.compact(); store.state.sweep(true););
   });
   expect([...counts.values()]).toEqual([2_000, 1_900]);
   expect(steps).toBeGreaterThan(1);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checksum } from '../../../../durable-objects/keyspace/checksum.ts';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
@@ -129,7 +129,7 @@ describe('a flipped bit on disk', () => {
   it('is found by whoever reads it, and mended from a peer where peers have the same', async () => {
     const fates = new Map<string, string>();
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...cells), fc.nat(2_000_000), async (cell, bit) => {
+      fc.property(fc.constantFrom(...cells), fc.nat(2_000_000), async (cell, bit) => {
         const sql = copyOf(whole);
         if (!corrupt(sql, cell, bit)) return;
         for (let found = reading(sql); found !== undefined; found = reading(sql)) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KeyFilter } from '../../../../durable-objects/keyspace/key-filter.ts';
 
@@ -13,8 +13,8 @@ const step = fc.oneof(
 const inOrder = (keys: Iterable<string>) =>
   [...keys].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b))).map((key) => ({ key, revision: 1 }));
 
-it('no live key is taken for absent, whatever came before, and nearly every other one is', () => {
-  fc.assert(
+it('no live key is taken for absent, whatever came before, and nearly every other one is', async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(key, { maxLength: 200 }), fc.array(step, { maxLength: 60 }), (stored, steps) => {
       const live = new Set(stored);
       const filter = new KeyFilter(64);

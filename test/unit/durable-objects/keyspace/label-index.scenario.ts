@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { rangeOf } from '../../../../durable-objects/keyspace/storage.ts';
 import { DamagedError, noteDamage } from '../../../../durable-objects/replica/sql/damage.ts';
@@ -93,7 +93,7 @@ describe('the label index', () => {
 
   it('agrees with a scan at every revision, through flushes, restarts and rebuilds', async () => {
     const rounds = fc.array(fc.tuple(step, query, fc.nat()), { minLength: 4, maxLength: 8 });
-    const property = fc.asyncProperty(rounds, async (all) => {
+    const property = fc.property(rounds, async (all) => {
       const store = new CountedStore();
       for (const [{ from, length, variant, action }, asked, past] of all) {
         await ACTIONS[action](store.write(times(length, (i) => operation(from + i, variant))));
@@ -158,9 +158,9 @@ describe('the label index', () => {
     expect(store.list({ selector: byLabels({ buckeroo: ['x'] }) })).toEqual([]);
   });
 
-  it('orders keys by their UTF-8 bytes', () => {
+  it('orders keys by their UTF-8 bytes', async () => {
     const key = fc.string({ unit: fc.constantFrom(...NAMES, '😁', '\0'), maxLength: 3 });
     const agrees = (a: string, b: string) => Math.sign(compareKeys(a, b)) === Buffer.from(a).compare(Buffer.from(b));
-    fc.assert(fc.property(key, key, agrees), { numRuns: 1_000 });
+    await fc.assert(fc.property(key, key, agrees), { numRuns: 1_000 });
   });
 });

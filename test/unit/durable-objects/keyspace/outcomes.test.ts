@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Outcome, StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import type { Storage } from '../../../../durable-objects/keyspace/storage.ts';
@@ -130,8 +130,8 @@ const STORES: [string, () => Storage][] = [
 ];
 
 describe.each(STORES)('a repeated proposal over %s', (_, storage) => {
-  it('has the first outcome or none, and never a second effect', () => {
-    fc.assert(
+  it('has the first outcome or none, and never a second effect', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const subject = new Subject(storage());
         for (const each of steps) subject.run(each);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RangeCache } from '../../../../durable-objects/keyspace/ranges.ts';
 import type { Version } from '../../../../durable-objects/keyspace/storage.ts';
@@ -22,8 +22,8 @@ const step = fc.oneof(
 );
 
 describe('RangeCache', () => {
-  it('lists what the store would list', () => {
-    fc.assert(
+  it('lists what the store would list', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), fc.constantFrom(500, 1500, 1 << 20), (steps, bytes) => {
         const cache = new RangeCache(bytes);
         const live = new Map<string, Version>();

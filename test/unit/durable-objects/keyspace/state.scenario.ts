@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../../../durable-objects/keyspace/storage.ts';
@@ -181,8 +181,8 @@ describe.each([
   ['maps', () => new MapStorage()],
   ['SQLite', () => new SqlStorage(memorySql())],
 ])('state machine over %s', (_, storage) => {
-  it('agrees with a list of all states', () => {
-    fc.assert(
+  it('agrees with a list of all states', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const naive = new Naive();
         const subject = new Subject(storage());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Retention } from '../../../../durable-objects/keyspace/retention.ts';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
@@ -173,8 +173,8 @@ function contents(storage: Storage, time: number) {
 }
 
 describe('the store in memory', () => {
-  it('answers as the one in SQLite does', () => {
-    fc.assert(
+  it('answers as the one in SQLite does', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const twins = new Twins([new SqlStorage(memorySql()), new MapStorage()]);
         for (const each of steps) twins.run(each);
@@ -207,8 +207,8 @@ describe('changes that are only in memory', () => {
     };
   }
 
-  it('read as if they were stored, pruned or not, and leave the same rows', () => {
-    fc.assert(
+  it('read as if they were stored, pruned or not, and leave the same rows', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
         const databases = [memorySql(), memorySql()];
         const twins = new Twins(databases.map((sql) => new SqlStorage(sql)));
@@ -246,8 +246,8 @@ describe('changes that are only in memory', () => {
 describe('lists of keys alone', () => {
   const query = { prefix: PREFIX, after: undefined, limit: 0, selector: undefined, term: undefined };
 
-  it('tell the keys and revisions of whole lists, now and then', () => {
-    fc.assert(
+  it('tell the keys and revisions of whole lists, now and then', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 20 }), fc.array(step, { maxLength: 5 }), (before, after) => {
         const twins = new Twins([new SqlStorage(memorySql()), new MapStorage()]);
         for (const each of before) twins.run(each);
@@ -267,9 +267,9 @@ describe('lists of keys alone', () => {
 });
 
 describe('pages at a fixed revision', () => {
-  it('show one state, whatever is written and compacted between them', () => {
+  it('show one state, whatever is written and compacted between them', async () => {
     const writes = fc.array(fc.array(step, { maxLength: 3 }), { minLength: 6, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 20 }),
         writes,
@@ -316,10 +316,10 @@ describe('pages at a fixed revision', () => {
 });
 
 describe('history', () => {
-  it('is kept for its time, its number and its bytes, and goes when any is exceeded', () => {
+  it('is kept for its time, its number and its bytes, and goes when any is exceeded', async () => {
     const limits = { ms: 60_000, revisions: 50, bytes: 10_000 };
     const write = fc.record({ ms: fc.nat(8_000), bytes: fc.nat(600) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(write, { minLength: 1, maxLength: 150 }), (writes) => {
         const retention = new Retention(limits);
         const made: { time: number; bytes: number }[] = [];

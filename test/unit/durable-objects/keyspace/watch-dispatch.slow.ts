@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Scope } from '../../../../durable-objects/keyspace/watch-frames.ts';
 import { WatchIndex } from '../../../../durable-objects/keyspace/watch-index.ts';
@@ -85,7 +85,7 @@ describe('against plain matching', () => {
     });
   }
 
-  test('every watch sees objects enter, change and leave', () => {
+  test('every watch sees objects enter, change and leave', async () => {
     const property = fc.property(
       fc.array(scope, { minLength: 8 }),
       fc.array(step, { minLength: 8 }),
@@ -105,7 +105,7 @@ describe('against plain matching', () => {
         expect(scopes.map((_, id) => seen[id] ?? [])).toEqual(scopes.map((each) => expectedOf(each, steps)));
       },
     );
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 });
 

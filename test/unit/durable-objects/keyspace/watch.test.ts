@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
@@ -85,8 +85,8 @@ class Shard {
 }
 
 describe('watch hub', () => {
-  it('gives every watcher exactly its events in order, whatever its credit', () => {
-    fc.assert(
+  it('gives every watcher exactly its events in order, whatever its credit', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const shard = new Shard();
         for (const each of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { CodecError } from '../../../../durable-objects/raft/bytes.ts';
 import {
@@ -58,8 +58,8 @@ const anyMessage = fc.oneof(
 );
 
 describe('frames', () => {
-  test('come back as they were', () => {
-    fc.assert(
+  test('come back as they were', async () => {
+    await fc.assert(
       fc.property(fc.array(anyMessage, { maxLength: 6 }), (messages) => {
         expect(decodeFrame(encodeFrame(messages))).toEqual(messages);
       }),
@@ -67,8 +67,8 @@ describe('frames', () => {
     );
   });
 
-  test('that are damaged give a CodecError or other messages, nothing else', () => {
-    fc.assert(
+  test('that are damaged give a CodecError or other messages, nothing else', async () => {
+    await fc.assert(
       fc.property(fc.array(anyMessage, { maxLength: 3 }), fc.nat(), fc.nat({ max: 255 }), (messages, at, value) => {
         const bytes = encodeFrame(messages).slice();
         bytes[at % bytes.length] = value;
@@ -100,16 +100,16 @@ describe('frames', () => {
   });
 });
 
-test('entries come back as they were', () => {
-  fc.assert(
+test('entries come back as they were', async () => {
+  await fc.assert(
     fc.property(entry, (value) => {
       expect(decodeEntry(encodeEntry(value))).toEqual(value);
     }),
   );
 });
 
-test('memberships come back as they were', () => {
-  fc.assert(
+test('memberships come back as they were', async () => {
+  await fc.assert(
     fc.property(membership, (value) => {
       expect(decodeMembership(encodeMembership(value))).toEqual(value);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { InvariantError } from '../../../../durable-objects/raft/invariant.ts';
 import { RaftLog } from '../../../../durable-objects/raft/log.ts';
@@ -23,8 +23,8 @@ function stored(terms: readonly number[], committed = 0): { log: RaftLog; storag
 
 const terms = fc.array(fc.integer({ min: 1, max: 3 }), { maxLength: 6 }).map((list) => list.sort((a, b) => a - b));
 
-test('taking in entries agrees with a plain array, wherever the boundary of the stored log is', () => {
-  fc.assert(
+test('taking in entries agrees with a plain array, wherever the boundary of the stored log is', async () => {
+  await fc.assert(
     fc.property(terms, terms, terms, fc.nat({ max: 8 }), (onDisk, inMemory, sent, prevIndex) => {
       const { log } = stored(onDisk);
       const own = [...onDisk, ...inMemory.map((term) => term + 2)];

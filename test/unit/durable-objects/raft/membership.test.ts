@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { changeMembership, initialMembership } from '../../../../durable-objects/raft/membership.ts';
 import type { Membership, MembershipStep } from '../../../../durable-objects/raft/types.ts';
@@ -14,8 +14,8 @@ test('the members are sorted however they are given', () => {
   expect(initialMembership([3, 1, 2]).voters).toEqual([1, 2, 3]);
 });
 
-test('a joint change and its end lead where single changes lead', () => {
-  fc.assert(
+test('a joint change and its end lead where single changes lead', async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(id, { minLength: 1, maxLength: 5 }), steps, (voters, steps) => {
       const from = initialMembership(voters);
       const atOnce = attempt(() => changeMembership(from, { steps }));

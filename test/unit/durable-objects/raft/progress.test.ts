@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Progress } from '../../../../durable-objects/raft/tracker.ts';
 
@@ -91,8 +91,8 @@ function happen(progress: Progress, each: Happening): boolean {
   }
 }
 
-test('what a leader knows of a follower is what follows from all that has happened', () => {
-  fc.assert(
+test('what a leader knows of a follower is what follows from all that has happened', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.array(happening, { maxLength: 40 }), (first, happenings) => {
       const progress = new Progress(first, false, LIMITS);
       const twin = new Twin(first);
@@ -119,8 +119,8 @@ test('what a leader knows of a follower is what follows from all that has happen
   );
 });
 
-test('a probe goes out once, until it is answered', () => {
-  fc.assert(
+test('a probe goes out once, until it is answered', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 2, max: 20 }), fc.nat({ max: 20 }), (next, hint) => {
       const progress = new Progress(next, false, LIMITS);
       progress.sent(1, 10, 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { quorumReached, quorumVote, type VoterSets } from '../../../../durable-objects/raft/quorum.ts';
 
@@ -39,8 +39,8 @@ function naiveVote(sets: VoterSets, cast: Record<number, boolean>): string {
   return outcomes.has(true) ? 'won' : 'lost';
 }
 
-test('what a quorum has reached agrees with trying every number', () => {
-  fc.assert(
+test('what a quorum has reached agrees with trying every number', async () => {
+  await fc.assert(
     fc.property(sets, numbers, (sets, reached) => {
       expect(quorumReached(sets, (id) => reached[id] ?? 0)).toBe(naiveReached(sets, reached));
     }),
@@ -48,8 +48,8 @@ test('what a quorum has reached agrees with trying every number', () => {
   );
 });
 
-test('the outcome of a vote agrees with trying every way to cast the missing votes', () => {
-  fc.assert(
+test('the outcome of a vote agrees with trying every way to cast the missing votes', async () => {
+  await fc.assert(
     fc.property(sets, votes, (sets, cast) => {
       expect(quorumVote(sets, (id) => cast[id])).toBe(naiveVote(sets, cast));
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/leadership/reports.ts';
 import {
@@ -62,16 +62,16 @@ const chunk: fc.Arbitrary<StateChunk> = fc.record({
 const encoded = ({ rows, ...rest }: StateChunk) => encodeChunk(rest, rows.map(encodeRow)).slice();
 
 describe('what replicas send each other beside messages', () => {
-  it('chunks of state come back as they were', () => {
-    fc.assert(
+  it('chunks of state come back as they were', async () => {
+    await fc.assert(
       fc.property(chunk, (value) => {
         expect(decodeChunk(encoded(value))).toEqual(value);
       }),
     );
   });
 
-  it('chunks that are damaged or cut off are refused, wherever that is', () => {
-    fc.assert(
+  it('chunks that are damaged or cut off are refused, wherever that is', async () => {
+    await fc.assert(
       fc.property(chunk, fc.nat(), fc.integer({ min: 1, max: 255 }), (value, at, flip) => {
         const bytes = encoded(value);
         const place = at % bytes.length;
@@ -82,8 +82,8 @@ describe('what replicas send each other beside messages', () => {
     );
   });
 
-  it('requests for state come back as they were; anything else is refused', () => {
-    fc.assert(
+  it('requests for state come back as they were; anything else is refused', async () => {
+    await fc.assert(
       fc.property(fc.record({ stream: uint, from: position }), record, (request, noise) => {
         expect(decodeStateRequest(encodeStateRequest(request))).toEqual(request);
         for (const other of [noise, new TextEncoder().encode('null'), new TextEncoder().encode('{"stream":1}')])
@@ -92,17 +92,17 @@ describe('what replicas send each other beside messages', () => {
     );
   });
 
-  it('requests for rows come back as they were', () => {
-    fc.assert(
+  it('requests for rows come back as they were', async () => {
+    await fc.assert(
       fc.property(fc.record({ place: fc.constantFrom('versions', 'log'), id: uint }), (request) => {
         expect(ROW_REQUEST.decode(ROW_REQUEST.encode(request))).toEqual(request);
       }),
     );
   });
 
-  it('reports come back as they were, also with what later versions add', () => {
+  it('reports come back as they were, also with what later versions add', async () => {
     const checkpoint = fc.option(fc.record({ index: fc.integer({ min: 1 }), digest: uint }), { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ level: uint, checkpoint, confirmed: checkpoint }), record, (report, more) => {
         expect(decodeReport(new Uint8Array([...encodeReport(report), ...more]))).toEqual(report);
       }),

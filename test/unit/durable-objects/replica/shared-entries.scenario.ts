@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Outcome, StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
@@ -162,7 +162,7 @@ describe('on seeded batches', () => {
 
   it('outcomes and state equal those of one entry for each proposal', { timeout: 60_000 }, async () => {
     let saved = 0;
-    for (const sample of fc.sample(steps, { seed: 1, numRuns: 40 })) {
+    for (const sample of await fc.sample(steps, { seed: 1, numRuns: 40 })) {
       const { group, leader, proposal, start } = await started();
       const alone = new StateMachine(new SqlStorage(memorySql()));
       const { lastIndex } = leader.status();

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import type { Storage, Version } from '../../../../durable-objects/keyspace/storage.ts';
@@ -260,8 +260,8 @@ describe('transfer of a state', { timeout: 60_000 }, () => {
     else giver.state.flush();
   }
 
-  it('gives the state as of its index while writes go on; the log after it leads to the same state', () => {
-    fc.assert(
+  it('gives the state as of its index while writes go on; the log after it leads to the same state', async () => {
+    await fc.assert(
       fc.property(
         fc.array(change, { minLength: 1, maxLength: 30 }),
         fc.array(fc.array(change, { maxLength: 6 }), { maxLength: 8 }),

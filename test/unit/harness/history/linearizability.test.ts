@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checkLinearizable, type Operation, type Outcome, type Request } from '../../../support/history/index.ts';
 
@@ -159,9 +159,9 @@ const operation = fc.record({
 });
 
 describe('the search', () => {
-  it('agrees with trying every order', () => {
+  it('agrees with trying every order', async () => {
     const verdicts = { good: 0, bad: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { minLength: 1, maxLength: 5 }), (drafts) => {
         const operations = drafts.map(({ start, length, kind, seen, fate }, at): Operation => {
           const value = seen < drafts.length && drafts[seen]!.kind !== 'get' ? `v${seen}` : undefined;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isEnabled } from '../../../../src/machinery/api/features.ts';
 import { RELEASES } from '../../../../src/machinery/api/releases.ts';
@@ -10,7 +10,7 @@ import { changesBetween } from '../../../generator/changes.ts';
 import { committedTable } from '../../../generator/checkout.ts';
 import { forAll } from '../../../support/property.ts';
 
-test('the changes between two tables give the later one, in its order', () => {
+test('the changes between two tables give the later one, in its order', async () => {
   const { tree } = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 3 },
@@ -22,7 +22,7 @@ test('the changes between two tables give the later one, in its order', () => {
       maxKeys: 5,
     }),
   }));
-  forAll(fc.tuple(tree, tree), ([earlier, later]) => {
+  await forAll(fc.tuple(tree, tree), ([earlier, later]) => {
     const changes = JSON.parse(JSON.stringify(changesBetween(earlier, later) ?? {}));
     expect(JSON.stringify(applyChanges(earlier, changes))).toBe(JSON.stringify(later));
   });

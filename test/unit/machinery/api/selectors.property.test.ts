@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseFieldSelector, parseLabelSelector } from '../../../../src/apiserver/request/selectors.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
@@ -15,8 +15,8 @@ function selectors(...terms: string[]): fc.Arbitrary<string> {
   return damagedText(valid, [...'=!(),<>\\/ -9', ' in ', ' notin ', '__proto__', '9'.repeat(30)]);
 }
 
-test('any label selector reaches a replica unchanged or gets status 400', () => {
-  valueOrCleanError(
+test('any label selector reaches a replica unchanged or gets status 400', async () => {
+  await valueOrCleanError(
     selectors('a', '!a', 'a=b', 'x.io/a!=b', 'a in (b,c)', 'a notin ()', 'a>1', 'a<-2'),
     (text) => {
       const labels = parseLabelSelector(text);
@@ -28,13 +28,13 @@ test('any label selector reaches a replica unchanged or gets status 400', () => 
   );
 });
 
-test('any field selector gives requirements or status 400', () => {
+test('any field selector gives requirements or status 400', async () => {
   const texts = selectors('metadata.name=a', 'spec.nodeName!=', 'status.phase==a\\,b');
-  valueOrCleanError(texts, (text) => parseFieldSelector(text, pods), isBadRequest);
+  await valueOrCleanError(texts, (text) => parseFieldSelector(text, pods), isBadRequest);
 });
 
-test('any escaped field value is kept', () => {
-  forAll(fc.string(), (value) => {
+test('any escaped field value is kept', async () => {
+  await forAll(fc.string(), (value) => {
     const text = `metadata.name=${value.replace(/[\\,=]/g, '\\$&')}`;
     expect(parseFieldSelector(text, pods)).toEqual([{ op: 'in', key: 'metadata.name', values: [value] }]);
   });

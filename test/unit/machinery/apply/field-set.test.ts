@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { JsonValue } from '../../../../src/machinery/api/object.ts';
 import type { FieldSet } from '../../../../src/machinery/apply/field-set.ts';
@@ -38,8 +38,8 @@ const check = (property: (a: string[][], b: string[][]) => void) =>
   );
 
 describe('operations agree with sets of joined paths', () => {
-  test('setOf, hasPath and eachPath', () => {
-    check((a, b) => {
+  test('setOf, hasPath and eachPath', async () => {
+    await check((a, b) => {
       const set = setOf(a);
       expect(naive(set)).toEqual(unique(a));
       for (const path of b) expect(hasPath(set, path)).toBe(unique(a).includes(path.join(' ')));
@@ -118,11 +118,11 @@ test('paths are shown as upstream shows them', () => {
   );
 });
 
-test('list keys are ordered by their values, not by their JSON text', () => {
+test('list keys are ordered by their values, not by their JSON text', async () => {
   const name = fc.string({ unit: fc.constantFrom(...'ab !"\\<\né'), maxLength: 3 });
   const key = fc.record({ name, port: fc.nat(120) });
   const element = (item: Record<string, JsonValue>) => keyElement(['name', 'port'], (field) => item[field]);
-  fc.assert(
+  await fc.assert(
     fc.property(key, key, (a, b) => {
       const order = Number(a.name > b.name) - Number(a.name < b.name) || Math.sign(a.port - b.port);
       expect(compareElements(element(a), element(b))).toBe(order);

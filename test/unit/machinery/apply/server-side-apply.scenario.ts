@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtinKind, customKind } from '../../../../src/machinery/apply/kind-type.ts';
@@ -429,8 +429,8 @@ describe('laws', () => {
     free: spec.free ?? {},
   });
 
-  test('appliers that do not conflict give the same object and owners in either order', () => {
-    fc.assert(
+  test('appliers that do not conflict give the same object and owners in either order', async () => {
+    await fc.assert(
       fc.property(specOf(['a', 'b', 'c']), specOf(['d', 'e', 'f']), (one, two) => {
         const forth = box();
         forth.apply('one', { spec: one });
@@ -444,9 +444,9 @@ describe('laws', () => {
     );
   });
 
-  test('applying twice changes nothing, and what is given up by all is gone', () => {
+  test('applying twice changes nothing, and what is given up by all is gone', async () => {
     const keys = ['a', 'b', 'c'];
-    fc.assert(
+    await fc.assert(
       fc.property(specOf(keys), specOf(keys), specOf(keys), (first, second, other) => {
         const object = box();
         object.apply('one', { spec: first });

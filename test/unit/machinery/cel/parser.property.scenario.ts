@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { check } from '../../../../src/machinery/cel/check.ts';
 import { CompileError } from '../../../../src/machinery/cel/environment.ts';
@@ -47,8 +47,8 @@ function expressions(depth: number): fc.Arbitrary<string> {
 test.each([
   ['well-formed expression', expressions(3)],
   ['text', damagedText(expressions(2), TOKENS)],
-])('any %s gives an outcome or a compile error', (_, sources) => {
-  valueOrCleanError(sources, evaluate, (error) => error instanceof CompileError || error instanceof ProgramError);
+])('any %s gives an outcome or a compile error', async (_, sources) => {
+  await valueOrCleanError(sources, evaluate, (error) => error instanceof CompileError || error instanceof ProgramError);
 });
 
 test.each([

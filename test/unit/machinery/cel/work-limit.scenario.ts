@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { describe, expect, test } from 'vitest';
 import {
@@ -124,7 +124,7 @@ describe('patterns', () => {
     ' ',
   );
 
-  test('the estimate is never below the compiled size', () => {
+  test('the estimate is never below the compiled size', async () => {
     let valid = 0;
     const bounds = (pieces: string[]): void => {
       const pattern = pieces.join('');
@@ -133,7 +133,7 @@ describe('patterns', () => {
       expect(regexSize(pattern), pattern).toBeGreaterThanOrEqual(RE2JS.compile(pattern).programSize());
     };
     const pieces = fc.array(fc.constantFrom(...parts), { maxLength: 10 });
-    fc.assert(fc.property(pieces, bounds), { seed: 1, numRuns: 3000 });
+    await fc.assert(fc.property(pieces, bounds), { seed: 1, numRuns: 3000 });
     expect(valid).toBeGreaterThan(500);
   });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { jsonPatch } from '../../../../src/machinery/apply/json-patch.ts';
 import {
@@ -14,13 +14,13 @@ import { damagedBytes, damagedText, forAll, nested, valueOrCleanError } from '..
 
 const documents = fc.json({ stringUnit: 'binary' });
 
-test('any bytes give a value or a syntax error', () => {
+test('any bytes give a value or a syntax error', async () => {
   const bytes = damagedBytes(documents.map((text) => new TextEncoder().encode(text)));
-  valueOrCleanError(bytes, parseJson, (error) => error instanceof JsonSyntaxError);
+  await valueOrCleanError(bytes, parseJson, (error) => error instanceof JsonSyntaxError);
 });
 
-test('accepts exactly what JSON.parse accepts', () => {
-  forAll(damagedText(documents, [...'{}[]",:\\.-+eE0 \n', '\\u', '\\ud800', 'null', '"__proto__":']), (text) => {
+test('accepts exactly what JSON.parse accepts', async () => {
+  await forAll(damagedText(documents, [...'{}[]",:\\.-+eE0 \n', '\\u', '\\ud800', 'null', '"__proto__":']), (text) => {
     try {
       JSON.parse(text);
     } catch {
@@ -31,8 +31,8 @@ test('accepts exactly what JSON.parse accepts', () => {
   });
 });
 
-test('printing a parsed document keeps its value', () => {
-  forAll(documents, (text) => {
+test('printing a parsed document keeps its value', async () => {
+  await forAll(documents, (text) => {
     expect(JSON.stringify(JSON.parse(stringifyJson(parseJson(text).value)))).toBe(text);
   });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { JsonValue } from '../../../../src/machinery/api/object.ts';
 import {
@@ -97,8 +97,8 @@ describe('malformed text', () => {
     expect(() => parseJson(`${'{"a":'.repeat(50_000)}1${'}'.repeat(50_000)}`)).toThrow('exceeded max depth');
   });
 
-  test('every text that JSON.parse refuses is refused', () => {
-    fc.assert(
+  test('every text that JSON.parse refuses is refused', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'{}[]",:\\u0123e.-tfn \n') }), (text) => {
         let native: unknown;
         try {
@@ -121,8 +121,8 @@ test('-0 is the integer 0, as in Go', () => {
   expect(parseJson('[-0,-0.0,-0e1]').value).toEqual([0, -0, -0]);
 });
 
-test('any JSON comes back, by the fast and the slow way', () => {
-  fc.assert(
+test('any JSON comes back, by the fast and the slow way', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = escapeHtml(JSON.stringify(value).replace(/\\ud[89a-f][0-9a-f]{2}/g, '\ufffd'));
       const slow = parseJson(`[${text},1.0]`).value as unknown[];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeProtobuf, encodeProtobuf, ProtobufError } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { Writer } from '../../../../src/machinery/codec/protobuf/wire.ts';
@@ -22,8 +22,8 @@ function envelope(groupVersion: string, kind: string, path: number[], content: U
 /** A ControllerRevision with `raw` as its data. */
 const revision = (raw: Uint8Array): Uint8Array => envelope('apps/v1', 'ControllerRevision', [2, 1], raw);
 
-test('any bytes give an object that can be encoded again, or a ProtobufError', () => {
-  valueOrCleanError(
+test('any bytes give an object that can be encoded again, or a ProtobufError', async () => {
+  await valueOrCleanError(
     damagedBytes(fc.constantFrom(...recorded.map(({ protobuf }) => fromBase64(protobuf)))),
     (bytes) => {
       const { object, groupVersion, kind } = decodeProtobuf(bytes);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
@@ -96,8 +96,8 @@ describe('what is wrong with a body', () => {
   });
 });
 
-test('random bytes are refused, not crashed on', () => {
-  fc.assert(
+test('random bytes are refused, not crashed on', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (tail) => {
       const bytes = Uint8Array.of(
         0x6b,
@@ -153,9 +153,9 @@ describe('JSON to protobuf and back', () => {
   const kinds = [...builtins].flatMap(([groupVersion, rows]) =>
     [...rows.values()].map((row) => [groupVersion, row.kind] as const),
   );
-  test.each([...new Map(kinds.map((k) => [k.join(' '), k])).values()])('%s %s', (groupVersion, kind) => {
+  test.each([...new Map(kinds.map((k) => [k.join(' '), k])).values()])('%s %s', async (groupVersion, kind) => {
     const plan = message(messageName(groupVersion, kind) as string);
-    fc.assert(
+    await fc.assert(
       fc.property(treeOf(plan, 4), (tree) => {
         const decoded = decodeTyped(plainValue(tree), groupVersion, kind).object;
         const object = arrange({ ...decoded, kind, apiVersion: groupVersion });

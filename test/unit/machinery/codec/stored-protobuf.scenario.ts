@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import table from '#tables/protobuf';
 import changes from '#tables/protobuf.changes';
@@ -45,19 +45,19 @@ const kinds = [...builtins.values()]
 
 test.each(kinds)(
   '$groupVersion $kind: bytes and stored sizes agree with the tree encoder',
-  ({ groupVersion, kind }) => {
+  async ({ groupVersion, kind }) => {
     const property = fc.property(treeOf(messageOf(groupVersion, kind), 4), fc.maxSafeNat(), (tree, revision) => {
       const record = recordOf(groupVersion, kind, tree as JsonObject, revision);
       expectTreeEncoding(record, groupVersion, kind);
       expectTreeEncoding(record, 'meta.k8s.io/v1', 'PartialObjectMetadata');
     });
-    fc.assert(property, { numRuns: 15 });
+    await fc.assert(property, { numRuns: 15 });
   },
 );
 
-test('maps with escapes, integer keys and any characters', () => {
+test('maps with escapes, integer keys and any characters', async () => {
   const text = fc.string({ unit: fc.constantFrom(...'019a!"\\\n<,}é\ufeff\uffff\u{1f600}'), maxLength: 3 });
-  forAll(fc.dictionary(text, text, { maxKeys: 4 }), (data) =>
+  await forAll(fc.dictionary(text, text, { maxKeys: 4 }), (data) =>
     expectTreeEncoding(recordOf('v1', 'ConfigMap', { data }), 'v1', 'ConfigMap'),
   );
 });
@@ -133,17 +133,17 @@ describe('a record that is the template of the next', () => {
     expect(hex(encoder.watchFrames(events))).toBe(hex(...events.map((event) => encoder.watchFrames([event]))));
   }
 
-  test.each(kinds)('$groupVersion $kind: gives the bytes of each record alone', ({ groupVersion, kind }) => {
-    const choices = fc.infiniteStream(fc.noBias(fc.nat(199)));
+  test.each(kinds)('$groupVersion $kind: gives the bytes of each record alone', async ({ groupVersion, kind }) => {
+    const choices = fc.iterator(fc.noBias(fc.nat(199)), { minLength: Infinity });
     const property = fc.property(treeOf(messageOf(groupVersion, kind), 4), choices, (tree, stream) => {
-      const next = (): number => stream.next().value;
+      const next = (): number => stream.next().value!;
       const records = [1, 22, 22, 3e9, 5].map((revision) =>
         recordOf(groupVersion, kind, varied(tree, next) as JsonObject, revision),
       );
       expectAsAlone(records, groupVersion, kind);
       expectAsAlone(records, 'meta.k8s.io/v1', 'PartialObjectMetadata');
     });
-    fc.assert(property, { seed: 1, numRuns: 8 });
+    await fc.assert(property, { seed: 1, numRuns: 8 });
   });
 
   const replica = (i: number, finalizers = ['f']) => {

@@ -1,5 +1,5 @@
 /** Random trees of the API's messages. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { JsonObject, JsonValue } from '../../../../src/machinery/api/object.ts';
 import { type Field, type Message, message } from '../../../../src/machinery/codec/plan.ts';
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { deepEqual, type JsonValue } from '../../../../src/machinery/api/object.ts';
 import { parseYaml, stringifyYaml, YamlSyntaxError } from '../../../../src/machinery/codec/yaml/yaml.ts';
@@ -129,10 +129,10 @@ describe('JSON where YAML is asked for', () => {
     }
   };
 
-  test('is read as YAML is', () => {
+  test('is read as YAML is', async () => {
     const body = fc.dictionary(key, value).map((object) => JSON.stringify(object));
     const repeated = fc.tuple(body, body).map(([a, b]) => `${a.slice(0, -1)},${b.slice(1)}`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(body, repeated), fc.constantFrom('', '\n', ' x', '}'), (text, end) => {
         const lines = (said: string) => said.replace(/line \d+: /g, '');
         expect(lines(read(text + end))).toBe(lines(read(`\n${text}${end}`)));
@@ -176,7 +176,7 @@ describe('printing', () => {
     expect(stringifyYaml({ k: value })).toBe(`k: ${text}\n`);
   });
 
-  test('what is printed reads back', () => {
+  test('what is printed reads back', async () => {
     const text = fc.string({ unit: fc.constantFrom(...'ab1:#-?,[]{}&*!|>\'"%@`~.=\n \t0xey_é') });
     const tree = fc.letrec<{ value: JsonValue }>((tie) => ({
       value: fc.oneof(
@@ -189,7 +189,7 @@ describe('printing', () => {
         fc.dictionary(text, tie('value')) as fc.Arbitrary<JsonValue>,
       ),
     })).value;
-    fc.assert(
+    await fc.assert(
       fc.property(tree, (value) => {
         expect(deepEqual(parseYaml(stringifyYaml({ value })).value, { value })).toBe(true);
       }),

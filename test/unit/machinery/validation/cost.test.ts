@@ -1,6 +1,6 @@
 // What a request may cost in errors, warnings and added fields. `npm run test:growth` measures the time.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { covers, mergeTolerations } from '../../../../src/apiserver/admission/tolerations.ts';
 import { podWarnings } from '../../../../src/apiserver/registry/warnings/pods.ts';
@@ -99,7 +99,7 @@ it('LimitRanger refuses to multiply many defaults by many containers', async () 
   );
 });
 
-it('merges tolerations as a comparison of all pairs does', () => {
+it('merges tolerations as a comparison of all pairs does', async () => {
   const toleration = fc
     .record({
       key: fc.constantFrom('a', 'b', undefined),
@@ -112,7 +112,7 @@ it('merges tolerations as a comparison of all pairs does', () => {
     .filter(({ effect, tolerationSeconds }) => effect === 'NoExecute' || tolerationSeconds === undefined);
   const byPairs = (all: JsonObject[]): JsonObject[] =>
     all.filter((one, i) => !all.some((other, j) => (deepEqual(other, one) ? j < i : covers(other, one))));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(toleration, { maxLength: 8 }), (all) => {
       expect(mergeTolerations(all)).toEqual(byPairs(all));
     }),

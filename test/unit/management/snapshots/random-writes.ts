@@ -1,5 +1,5 @@
 /** Random writes: valid objects from the transcripts with extreme values in them, by every verb, patch type and encoding. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins, type Resource } from '../../../../src/machinery/api/resource.ts';
 import { jsonText, parseTree } from '../../../../src/machinery/codec/json/json.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FIXTURES } from '../../../faults/growth/seeds.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
@@ -15,7 +15,7 @@ it('restores whatever the server has accepted', { timeout: 60_000 + 100 * total 
   const [deployment, kinds] = [await memoryDeployment(), await readSeeds()];
   const accepted = { kinds: new Set<string>(), verbs: new Set<string>(), writes: 0 };
   const batches = fc.array(writes, { minLength: PER_RESTORE, maxLength: PER_RESTORE });
-  const property = fc.asyncProperty(batches, async (batch) => {
+  const property = fc.property(batches, async (batch) => {
     const cluster = await TestCluster.create(deployment);
     for (const [path, object] of FIXTURES) await cluster.api(path, object);
     for (const [i, write] of batch.entries()) {
@@ -35,9 +35,15 @@ it('restores whatever the server has accepted', { timeout: 60_000 + 100 * total 
     seed,
     numRuns: Math.ceil(total / PER_RESTORE),
     endOnFailure: true,
-    reporter: ({ failed, errorInstance }) => {
-      if (failed) throw errorInstance;
-    },
+    // The default report would print the whole batch.
+    noDefaultPlugins: true,
+    plugins: [
+      () => ({
+        onAllRunsComplete({ failed, errorInstance }) {
+          if (failed) throw errorInstance;
+        },
+      }),
+    ],
   });
   expect(accepted.writes).toBeGreaterThan(total / 4);
   expect(accepted.kinds.size).toBeGreaterThan(30);

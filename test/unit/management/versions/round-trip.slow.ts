@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Release } from '../../../../src/machinery/api/releases.ts';
 import { FIXTURES } from '../../../faults/growth/seeds.ts';
@@ -17,7 +17,7 @@ async function withRandomObjects(kubernetesVersion: Release): Promise<TestCluste
   const cluster = await TestCluster.create(deployment, { kubernetesVersion });
   for (const [path, object] of FIXTURES) await cluster.api(path, object);
   const accepted = new Set<string | undefined>();
-  for (const [i, write] of fc.sample(writes, { seed, numRuns: total }).entries())
+  for (const [i, write] of (await fc.sample(writes, { seed, numRuns: total })).entries())
     accepted.add(await perform(cluster.tenant.api, kinds, write, `w${i}`));
   expect(accepted.size).toBeGreaterThan(25);
   return cluster;
@@ -34,7 +34,7 @@ it('takes whatever 1.36 has accepted to 1.37 and back unchanged', { timeout }, a
 it('rolls back whatever 1.37 has accepted, once the objects that it names are deleted', { timeout }, async () => {
   const cluster = await withRandomObjects('1.37');
   const keyspace = cluster.tenant.keyspace();
-  for (let blockers = ['']; blockers.length > 0; ) {
+  for (let blockers = ['']; blockers.length > 0;) {
     blockers = await blockersOf(change(cluster, '1.36'));
     const records = Object.entries(await cluster.records());
     const isNamed = (key: string, value: string): boolean =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { Budget } from '../../../../../src/apiserver/ingress/budgets.ts';
 import { kindsOf } from '../../../../../src/apiserver/ingress/gateway/kinds.ts';
@@ -182,7 +182,7 @@ test('routes that a Gateway does not admit count for none of its limits', async 
   expect(await routes.reached(url)).toBe('web');
 });
 
-test('the index leaves out no pattern that matches', () => {
+test('the index leaves out no pattern that matches', async () => {
   const parts = [
     '/',
     'a',
@@ -219,14 +219,14 @@ test('the index leaves out no pattern that matches', () => {
   const examples = ['/a*', '/a|b', '/a(?i)*', '/a)|(b', '/a[(]|b', '/a\\Q\\E*', '/a[](]|b', '/a\\(|b', '/é'].map(
     (one): [string] => [one],
   );
-  fc.assert(fc.property(textOf(parts, 7), check), { numRuns: 500, examples });
+  await fc.assert(fc.property(textOf(parts, 7), check), { numRuns: 500, examples });
   expect(['/api(/|$)(.*)', '^/v1.0', '/files?'].map(requiredStartOf)).toEqual(['/api', '/v1', '/file']);
   const findsPrefixes = (keys: string[], text: string): void => {
     const tree = new PrefixTree<string>();
     for (const key of keys) tree.obtain(key, () => key);
     expect([...tree.along(text)]).toEqual([...new Set(keys)].filter((key) => text.startsWith(key)).sort());
   };
-  fc.assert(fc.property(fc.array(textOf(['a', 'b'], 5)), textOf(['a', 'b'], 6), findsPrefixes));
+  await fc.assert(fc.property(fc.array(textOf(['a', 'b'], 5)), textOf(['a', 'b'], 6), findsPrefixes));
 });
 
 test('the hosts of a route keep no copies of its long paths and conditions', async () => {
