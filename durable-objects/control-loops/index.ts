@@ -418,7 +418,7 @@ export class ControlLoopsObject {
   async #awaitSteps(isEmpty: boolean): Promise<void> {
     const [pool, deadline, revision] = [this.#pool, this.#now() + STALL_MS, this.#connection.latestRevision()];
     const isDone = (): boolean => pool.isDone && (!isEmpty || !pool.isBusy);
-    for (let activity = -1; !isDone() && this.#now() < deadline; ) {
+    for (let activity = -1; !isDone() && this.#now() < deadline;) {
       const hasNews = this.#poked || this.#connection.latestRevision() !== revision;
       if (pool.activity === activity && hasNews && !pool.hasPending) return;
       activity = pool.activity;

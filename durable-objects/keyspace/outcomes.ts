@@ -6,8 +6,7 @@ import type { Revision } from '../../src/protocol/storage/keyspace.ts';
  * was applied at). `failed`: which condition did not hold, and the revision of the record at its key then (0: none).
  */
 export type Answer =
-  | { type: 'done'; first: Revision; made: number }
-  | { type: 'failed'; failed: number; revision: Revision };
+  { type: 'done'; first: Revision; made: number } | { type: 'failed'; failed: number; revision: Revision };
 
 /** An answer with the id of its proposal. */
 export interface Answered {

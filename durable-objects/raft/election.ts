@@ -104,7 +104,7 @@ export function onTimeoutNow(raft: RaftState): void {
 /** A committed membership change that is not applied yet: until it is, this replica does not know who votes. */
 function hasUnappliedMembership(raft: RaftState): boolean {
   const { log } = raft;
-  for (let at = log.applied + 1; at <= log.committed; ) {
+  for (let at = log.applied + 1; at <= log.committed;) {
     const entries = log.slice(at, log.committed + 1, SCAN_BYTES);
     if (entries.some((entry) => entry.type === 'membership')) return true;
     at += entries.length;

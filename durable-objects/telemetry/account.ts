@@ -68,7 +68,7 @@ export const newAccount = (uid: string, now: number): Account => ({
 export function storageSince(account: Account, now: number): Map<string, Partial<UsageTotals>> {
   const months = new Map<string, Partial<UsageTotals>>();
   if (account.deletedAt !== undefined) return months;
-  for (let from = Math.max(account.chargedAt, monthStart(now, 1 - RETAINED_MONTHS)); from < now; ) {
+  for (let from = Math.max(account.chargedAt, monthStart(now, 1 - RETAINED_MONTHS)); from < now;) {
     const to = Math.min(now, monthStart(from, 1));
     const seconds = (to - from) / 1000;
     months.set(monthOf(from), {

@@ -110,7 +110,7 @@ export class Ledger {
   #startMonth(now: number): void {
     const month = monthOf(now);
     if (this.#store.get(CHARGED) === month) return;
-    for (let startAfter: string | undefined = OPEN; startAfter !== undefined; ) {
+    for (let startAfter: string | undefined = OPEN; startAfter !== undefined;) {
       const rows: [string, Account][] = [
         ...this.#store.list<Account>({ prefix: OPEN, startAfter, limit: PAGE_ENTRIES }),
       ];

@@ -53,6 +53,6 @@ export async function stopLocal(folder: string, pid: number): Promise<void> {
   // After SIGKILL, the server's reaper ends its children.
   for (const signal of ['SIGTERM', 'SIGKILL']) {
     if (await isRunning()) process.kill(pid, signal);
-    for (const deadline = Date.now() + STOP_MS; (await isRunning()) && Date.now() < deadline; ) await sleep(POLL_MS);
+    for (const deadline = Date.now() + STOP_MS; (await isRunning()) && Date.now() < deadline;) await sleep(POLL_MS);
   }
 }

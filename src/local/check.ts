@@ -47,7 +47,7 @@ const isOpen = ({ notReady, waiting }: Report, { next, now }: Clock, leftMs: num
 export async function settledReport(get: Get, scope: Scope, patience: Patience = {}): Promise<Report> {
   const { namespace = '', timeoutMs = DEFAULT_WAIT_MS, awaitsVerdict, hurry } = patience;
   const [startedAt, passed] = [performance.now(), new Map<string, string>()];
-  for (let [last, changedAt, { onWait }] = ['', startedAt, patience]; ; ) {
+  for (let [last, changedAt, { onWait }] = ['', startedAt, patience]; ;) {
     const [readAt, clock] = [performance.now(), new Clock(Date.now())];
     const report = await (scope === 'all' ? readReport : readIngressReport)(get, { namespace, clock, passed });
     const [text, now] = [formatReport(report), performance.now()];

@@ -9,7 +9,7 @@ const STRING_BYTES = 16;
  */
 export function heapSize(root: unknown): number {
   let bytes = 0;
-  for (const pending = [root]; pending.length > 0; ) {
+  for (const pending = [root]; pending.length > 0;) {
     const value = pending.pop();
     bytes += MEMBER_BYTES;
     if (typeof value === 'string') bytes += STRING_BYTES + value.length;

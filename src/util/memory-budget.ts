@@ -341,7 +341,7 @@ export class MemoryBudget {
     for (const cache of this.#caches) {
       if (!this.#hasTooManyCached) return;
       const mustShrink = (): boolean => this.#hasTooManyCached && cache.bytes > 0 && isEligible(cache);
-      for (let before = Infinity; mustShrink() && cache.bytes < before; ) {
+      for (let before = Infinity; mustShrink() && cache.bytes < before;) {
         before = cache.bytes;
         this.#setCached(cache, cache.account.deref()?.evictOldest() ?? 0);
       }

@@ -60,7 +60,7 @@ export function regexSize(pattern: string): number {
   const outer: number[] = [];
   // `last` is the part of `size` that a repetition applies to.
   let [size, last, once] = [0, 0, 0];
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     repeat.lastIndex = flags.lastIndex = at;
     const char = pattern[at]!;
     const counts = char === '{' ? repeat.exec(pattern) : null;

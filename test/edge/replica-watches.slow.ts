@@ -61,7 +61,7 @@ test("a created cluster's replica serves 50,000, within what its quota counts", 
     onTestFinished(() => socket.terminate());
     await once(socket, 'open');
     const frames = new Frames();
-    for (const end = opened + PER_SOCKET; opened < end; ) {
+    for (const end = opened + PER_SOCKET; opened < end;) {
       const spec = specOf(++opened);
       counted += watcherBytes(spec);
       writeRecord(frames, { id: opened, kind: REQUEST.open, body: encodeSpec(spec) });

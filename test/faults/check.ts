@@ -63,7 +63,7 @@ async function latest(api: ApiClient, collection: string): Promise<number> {
 /** What was committed above a revision, on a cluster at rest: by watches one after another, until one has nothing to add. */
 async function committed(api: ApiClient, collection: string, from: number, last: number): Promise<Change[]> {
   const changes: Change[] = [];
-  for (let known = -1; known < changes.length; ) {
+  for (let known = -1; known < changes.length;) {
     known = changes.length;
     const query = `watch=1&timeoutSeconds=5&resourceVersion=${changes.at(-1)?.revision ?? from}`;
     for await (const { type, object } of api.watch(`${collection}?${query}`, AbortSignal.timeout(60_000))) {

@@ -100,7 +100,7 @@ async function scenario(): Promise<void> {
 async function shake(history: History): Promise<void> {
   await sleep(1_000);
   const stuck: string[] = [];
-  for (const end = Date.now() + Number(values.seconds) * 1_000; Date.now() < end; ) {
+  for (const end = Date.now() + Number(values.seconds) * 1_000; Date.now() < end;) {
     const fault = faults.next();
     if (fault.harmless) stuck.push(...(await withProgress(history, fault)));
     else await fault.run();

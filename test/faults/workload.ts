@@ -152,7 +152,7 @@ export class Workload {
     const start = this.#history.now();
     const items: ApiObject[] = [];
     let revision = 0;
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const answer = await this.#api.call('GET', `${this.#collection}?${query}`).catch(() => undefined);
       // One that failed shows nothing, nor does a page whose revision has been compacted.
       if (answer?.status !== 200) return;

@@ -23,7 +23,7 @@ function commonPositions(before: readonly string[], after: readonly string[]): M
       lengths[i]![j] = before[i] === after[j] ? length(i + 1, j + 1) + 1 : Math.max(length(i + 1, j), length(i, j + 1));
   }
   const common = new Map<number, number>();
-  for (let i = 0, j = 0; i < before.length && j < after.length; ) {
+  for (let i = 0, j = 0; i < before.length && j < after.length;) {
     if (before[i] === after[j]) common.set(i++, j++);
     else if (length(i + 1, j) >= length(i, j + 1)) i++;
     else j++;

@@ -61,7 +61,7 @@ export class CountedStore {
   list(query: Partial<ListQuery>, between?: () => void): string[] {
     const fixed = { prefix: PODS, revision: this.state.scalars.revision, ...query };
     const found: string[] = [];
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const page = wholePage(this.state, { ...fixed, after }, between);
       for (const { key, modRevision } of page.records.map(decodeRecord)) found.push(`${key}@${modRevision}`);
       between?.();

@@ -63,7 +63,7 @@ export class FairBucket {
   /** The path through the largest share of each level. */
   get top(): string[] {
     const path: string[] = [];
-    for (let usage = this.#root; usage.shares.size > 0; ) {
+    for (let usage = this.#root; usage.shares.size > 0;) {
       const [name, share] = [...usage.shares].reduce((a, b) => (b[1].used > a[1].used ? b : a));
       path.push(name);
       usage = share;

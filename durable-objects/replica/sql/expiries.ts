@@ -35,7 +35,7 @@ export function dueExpiries(sql: Sql, time: number, limit: number, after: Expiry
 
 function dueMembers(sql: Sql, time: number, limit: number, after: Omit<Expiry, 'key'>): Member[] {
   const members: Member[] = [];
-  for (let { at, revision = 0 } = after; members.length < limit; ) {
+  for (let { at, revision = 0 } = after; members.length < limit;) {
     const [span] = sql.exec(NEXT_SPAN, at, revision, time).raw();
     if (span === undefined) break;
     const [end, last, first] = span as [number, Revision, Revision];

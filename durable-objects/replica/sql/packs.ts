@@ -54,7 +54,7 @@ export function planPacks({ versions, scalars }: Changes, mayPack: boolean): Pac
 }
 
 export function writePacks(sql: Sql, versions: readonly Version[], through: Revision): void {
-  for (let next = 0; next < versions.length; ) {
+  for (let next = 0; next < versions.length;) {
     const [writer, first] = [new Writer(PACK_BYTES + 2 * MAX_RECORD_BYTES), versions[next]!.revision];
     while (next < versions.length && writer.length < PACK_BYTES) writer.bytes(encodeVersion(versions[next++]));
     const [data, last] = [writer.finish(), versions[next - 1]!.revision];
@@ -115,7 +115,7 @@ export class PackReader {
     const [end, stored, data] = firstRow(this.#sql, 'SELECT through, checksum, data FROM packs WHERE last = ?', last)!;
     verify('packs', Math.max(last, Number(end)), stored, packChecksum(last, first, Number(end), blob(data)));
     const versions: Version[] = [];
-    for (const reader = new Reader(blob(data)); !reader.done; ) versions.push(decodeVersion(reader.bytes())!);
+    for (const reader = new Reader(blob(data)); !reader.done;) versions.push(decodeVersion(reader.bytes())!);
     this.#latest = versions;
     return versions;
   }

@@ -69,7 +69,7 @@ export function clearPostings(sql: Sql): boolean {
 
 function merge(sql: Sql, changes: PostingChanges): void {
   const sorted = [...changes.keys()].sort(compareKeys);
-  for (let at = 0; at < sorted.length; ) {
+  for (let at = 0; at < sorted.length;) {
     const block = readBlock(sql, sorted[at]!);
     for (; at < sorted.length && !isBefore(block.bound, sorted[at]!); at++)
       setPresence(block.postings, sorted[at]!, changes.get(sorted[at]!)!);

@@ -18,8 +18,7 @@ export interface AuditBackend {
 
 /** A blocking sink returns whether the request may proceed, or the error to fail it with. */
 export type EventWriter =
-  | { write(event: AuditEvent): void }
-  | { write(event: AuditEvent): Promise<boolean | StatusError> };
+  { write(event: AuditEvent): void } | { write(event: AuditEvent): Promise<boolean | StatusError> };
 
 /** How events are put together. */
 export interface Batching {

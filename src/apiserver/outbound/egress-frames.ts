@@ -71,7 +71,7 @@ export class FrameReader {
 
   async #take(length: number): Promise<Uint8Array> {
     const taken = new Uint8Array(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       if (this.#unread.length === 0) this.#unread = await this.#read();
       const part = this.#unread.subarray(0, length - filled);
       taken.set(part, filled);

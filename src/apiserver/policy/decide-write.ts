@@ -76,7 +76,7 @@ export async function decideWrite<T>(
     return error instanceof StatusError ? recheck?.() : undefined;
   };
   try {
-    for (let keepsAdmission = false; ; ) {
+    for (let keepsAdmission = false; ;) {
       try {
         const outcome = attempt(keepsAdmission);
         return await (reads?.verified(outcome) ?? outcome);

@@ -28,8 +28,7 @@ export interface Binding {
 
 /** One RBAC object as the index takes it in. */
 export type RbacEntry =
-  | { type: 'role'; namespace: string; name: string; rules: PolicyRule[] }
-  | { type: 'binding'; binding: Binding };
+  { type: 'role'; namespace: string; name: string; rules: PolicyRule[] } | { type: 'binding'; binding: Binding };
 
 /** Reads the `rules` of a Role or ClusterRole. */
 export function policyRules(value: JsonValue | undefined): PolicyRule[] {

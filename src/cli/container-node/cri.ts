@@ -52,7 +52,7 @@ async function call(method: string, write: (request: Writer) => void): Promise<U
 /** The values of a field that holds strings or messages. */
 function valuesOf(message: Uint8Array, field: number): Uint8Array[] {
   const values: Uint8Array[] = [];
-  for (const reader = new Reader(message); !reader.done; ) {
+  for (const reader = new Reader(message); !reader.done;) {
     const tag = reader.varint();
     if (tag === field * 8 + BYTES) values.push(reader.bytes());
     else reader.skip(tag % 8);

@@ -27,7 +27,7 @@ export class Follower {
   /** `client` is called for each request, because the node's credential renews itself. */
   async run(client: () => Client, path: string, onChange: () => void, selectors: Selectors = {}): Promise<never> {
     const query = new URLSearchParams(selectors);
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       try {
         const list = await client().json<KubeObject & { items: KubeObject[] }>('GET', `${path}?${query}`);
         this.#objects = new Map(list.items.map((object) => [object.metadata.uid!, trimmed(object)]));
@@ -59,7 +59,7 @@ export class Follower {
 export function serialized(what: string, work: () => Promise<void>): () => void {
   let [isRunning, isDue] = [false, false];
   const drain = async (): Promise<void> => {
-    for (let failures = 0; isDue; ) {
+    for (let failures = 0; isDue;) {
       isDue = false;
       try {
         await work();

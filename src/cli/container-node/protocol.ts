@@ -71,9 +71,7 @@ export type ListenResponse = { address: string; ports: OpenPort[] } | { refusal:
 
 /** The head of a stream that a node opens. The host listens for as long as the stream of a `listen` is open. */
 export type NodeRequest =
-  | { type: 'server' }
-  | { type: 'forward'; index: number }
-  | ({ type: 'listen' } & ListenRequest);
+  { type: 'server' } | { type: 'forward'; index: number } | ({ type: 'listen' } & ListenRequest);
 
 /** The head of a stream that a host opens. */
 export type HostRequest = { type: 'stop'; seconds: number } | { type: 'visit'; service: string; port: number };

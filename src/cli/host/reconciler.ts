@@ -115,7 +115,7 @@ export class NodeHost {
       for (const { stop } of this.#nodes.values()) stop.abort();
     });
     try {
-      for (let failures = 0; !signal.aborted; ) {
+      for (let failures = 0; !signal.aborted;) {
         try {
           const revision = await this.#reconcile(signal);
           failures = 0;
@@ -191,7 +191,7 @@ export class NodeHost {
   async #awaitChange(after: number, signal: AbortSignal): Promise<void> {
     const deadline = performance.now() + RESYNC_MS;
     try {
-      for (let revision = after; performance.now() < deadline; ) {
+      for (let revision = after; performance.now() < deadline;) {
         const client = this.#options.system().withTimeout(2 * HOST_WAIT_MS);
         const { body } = await client.transfer('GET', `${HOST_CHANGES_PATH}?after=${revision}`, { signal });
         const changes = (await json(body)) as HostChanges;
@@ -258,7 +258,7 @@ export class NodeHost {
       Object.assign(node, { state, message });
       this.#news.abort();
     };
-    for (let failures = 0; !stop.signal.aborted; ) {
+    for (let failures = 0; !stop.signal.aborted;) {
       let readyAt: number | undefined;
       try {
         await runtime.run({

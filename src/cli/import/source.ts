@@ -65,7 +65,7 @@ export class Source {
 
   /** The items of a collection. Pages get smaller if its objects are large. */
   async *list(path: string): AsyncGenerator<JsonObject, void> {
-    for (let [limit, token] = [PAGE_OBJECTS, '']; ; ) {
+    for (let [limit, token] = [PAGE_OBJECTS, '']; ;) {
       const query = new URLSearchParams({ limit: String(limit), ...(token !== '' && { continue: token }) });
       const page = await this.get(`${path}?${query}`).catch((error: unknown) => {
         if (!(error instanceof LargeResponse) || limit === 1) throw error;

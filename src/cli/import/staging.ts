@@ -75,7 +75,7 @@ export class Staging {
 
   /** In the order of their keys. */
   *entries(prefix: string): Generator<Entry, void> {
-    for (let from = prefix; ; ) {
+    for (let from = prefix; ;) {
       const row = this.#sql('SELECT key, line FROM objects WHERE key >= ? ORDER BY key LIMIT 1').get(from);
       if (!String(row?.key).startsWith(prefix)) return;
       from = `${row!.key}\u0001`;

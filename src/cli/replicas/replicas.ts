@@ -67,7 +67,7 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
     print(members);
     return 0;
   }
-  for (let last = ''; ; ) {
+  for (let last = ''; ;) {
     const response = await send('POST', { [action]: id });
     if (response.done) {
       if (action === 'replace' && !flags.output)

@@ -36,7 +36,7 @@ export const failedIn = (report: Report | undefined): Report['notReady'] =>
 
 export function liveReport(api: Api, namespace: string, scope: Scope = 'all'): Source<LiveReport> {
   return async (emit, signal) => {
-    for (let [last, interval] = ['', 0]; ; ) {
+    for (let [last, interval] = ['', 0]; ;) {
       const startedAt = performance.now();
       const report = await read(api, namespace, scope, signal);
       const json = JSON.stringify(report);

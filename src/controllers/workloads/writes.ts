@@ -23,7 +23,7 @@ export async function slowStart<T>(
   { tolerated = 0, isProven = false }: SlowStart = {},
 ): Promise<Rejected<T>[]> {
   const rejected: Rejected<T>[] = [];
-  for (let done = 0; done < items.length && rejected.length <= tolerated; ) {
+  for (let done = 0; done < items.length && rejected.length <= tolerated;) {
     const from = done;
     done += isProven || done > rejected.length ? PARALLEL_WRITES : Math.min(from + 1, PARALLEL_WRITES);
     rejected.push(...(await attemptAll(items.slice(from, done), (item, i) => write(item, from + i))));

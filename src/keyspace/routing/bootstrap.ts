@@ -5,8 +5,7 @@ type Founders = Record<number, string>;
 
 /** A step of a join. The caller adds the tenant and the shard. */
 export type BootstrapStep =
-  | { step: 'peek' | 'prepare' }
-  | { step: 'adopt' | 'start'; token: string; founders: Founders; supersede?: boolean };
+  { step: 'peek' | 'prepare' } | { step: 'adopt' | 'start'; token: string; founders: Founders; supersede?: boolean };
 
 /** Sends one step to a member; rejects when it cannot be reached. */
 export type AskMember = (id: number, step: BootstrapStep) => Promise<JoinResponse>;

@@ -73,7 +73,7 @@ export async function purgeFormerMembers(
 export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly number[] = []): Promise<number> {
   const route = shardRoute(env, ref);
   let generation = 0;
-  for (let purged = 0, highestId = Math.max(...ref.members); purged < highestId; ) {
+  for (let purged = 0, highestId = Math.max(...ref.members); purged < highestId;) {
     const ids = Array.from({ length: highestId - purged }, (_, index) => purged + index + 1);
     const purge = (id: number): Promise<Tombstone> =>
       purgeReplica(route, id, { highestId }).catch(async (error: unknown) => {

@@ -121,7 +121,7 @@ export const positiveDuration = checked(signedDuration, (ms) => ms <= 0 && 'must
 function csvFields(text: string): string[] {
   const field = /(?:"((?:[^"]|"")*)"|([^",]*?))(,|\r?\n?$)/y;
   const fields: string[] = [];
-  for (let more = text !== ''; more; ) {
+  for (let more = text !== ''; more;) {
     const [, quoted, plain = '', end] = field.exec(text) ?? reject('has a stray quotation mark');
     fields.push(quoted?.replaceAll('""', '"') ?? plain);
     more = end === ',';

@@ -108,7 +108,7 @@ function readType(text: string): CelType {
 function readSignature(text: string): { name: string; member: boolean; args: CelType[]; result: CelType } {
   const [call = '', result] = text.split('): ');
   let open = call.length;
-  for (let depth = 1; depth > 0 && open > 0; ) {
+  for (let depth = 1; depth > 0 && open > 0;) {
     const char = call[--open];
     depth += char === ')' ? 1 : char === '(' ? -1 : 0;
   }

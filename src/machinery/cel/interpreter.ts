@@ -50,8 +50,7 @@ import {
 
 /** What evaluation gives: the value, or the fault, with the cost of either. */
 export type Outcome =
-  | { ok: true; value: Value; cost: number }
-  | { ok: false; fault: Fault | CostExceeded | Abort; cost: number };
+  { ok: true; value: Value; cost: number } | { ok: false; fault: Fault | CostExceeded | Abort; cost: number };
 
 /** A constant part of an expression always fails, so that it cannot be made ready to run. */
 export class ProgramError extends Error {}

@@ -5,7 +5,7 @@ export function decodeUtf8(bytes: Uint8Array): string {
   const text = utf8.decode(bytes);
   if (!text.includes('\ufffd')) return text;
   const marked = new Uint8Array(bytes);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const width = sequenceAt(bytes, at);
     if (typeof width === 'number') at += width;
     else marked[at++] = 0xff;

@@ -54,7 +54,7 @@ export async function* listAll(
   fieldSelector = '',
   labelSelector = '',
 ): AsyncGenerator<KubeObject, void> {
-  for (let token = ''; ; ) {
+  for (let token = ''; ;) {
     const query = new URLSearchParams({
       limit: String(PAGE_OBJECTS),
       fieldSelector,

@@ -38,7 +38,7 @@ export async function* eachRecord(
   request: Pick<ListRequest, 'prefix' | 'selector' | 'keysOnly'>,
 ): AsyncGenerator<StoredRecord> {
   const first: ListRequest = { ...request, limit: 0, maxBytes: PAGE_BYTES, consistency: { type: 'linearizable' } };
-  for (let next = first; ; ) {
+  for (let next = first; ;) {
     const { records, more } = await keyspace.list(next);
     yield* records;
     if (!more) return;

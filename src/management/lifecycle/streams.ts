@@ -7,7 +7,7 @@ import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 /** Needs neither a quorum nor the compiled policy. */
 async function agentsOf(tenant: Tenant): Promise<NodeAgent[]> {
   const agents: NodeAgent[] = [];
-  for (let after: string | undefined, more = true; more; ) {
+  for (let after: string | undefined, more = true; more;) {
     const page = await tenant
       .view()
       .passive.records.list({

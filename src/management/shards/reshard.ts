@@ -32,7 +32,7 @@ export const needsResharding = (
  * suspends a cluster that may be serving. It is called only once nothing is known to prevent the change.
  */
 export async function* reshard(job: Resharding, wanted: readonly string[], stop?: () => Promise<unknown>): Steps<void> {
-  for (let eventsHaveRoom: boolean | undefined; ; ) {
+  for (let eventsHaveRoom: boolean | undefined; ;) {
     const stored = (await job.tenant.settings())!;
     if (!needsResharding(job.tenant, stored, wanted)) return;
     const to = stored.resharding?.to;

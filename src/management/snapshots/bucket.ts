@@ -51,7 +51,7 @@ export class SnapshotBucket {
   /** Oldest first. */
   async list(): Promise<ScheduledSnapshot[]> {
     const found: ScheduledSnapshot[] = [];
-    for (let cursor = ''; ; ) {
+    for (let cursor = ''; ;) {
       const page = await this.#bucket.list({ prefix: this.#prefix, ...(cursor && { cursor }) });
       for (const { key, uploaded, size } of page.objects) {
         const name = key.slice(this.#prefix.length, -SUFFIX.length);
@@ -112,7 +112,7 @@ export class SnapshotBucket {
 
 /** Leaves the start of the following part in `pending`, if there is one. */
 async function nextPart(chunks: AsyncIterator<Uint8Array, void>, pending: Uint8Array[]): Promise<Uint8Array> {
-  for (let size = pending[0]?.length ?? 0; size <= PART_BYTES; ) {
+  for (let size = pending[0]?.length ?? 0; size <= PART_BYTES;) {
     const { done, value } = await chunks.next();
     if (done) break;
     pending.push(value);

@@ -172,7 +172,7 @@ export async function* linesOf(chunks: Chunks): AsyncGenerator<Buffer, void> {
   let size = 0;
   for await (const chunk of chunks) {
     const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
-    for (let start = 0; start < bytes.length; ) {
+    for (let start = 0; start < bytes.length;) {
       const end = bytes.indexOf(NEWLINE, start);
       pending.push(bytes.subarray(start, end < 0 ? undefined : end));
       size += pending.at(-1)!.length;

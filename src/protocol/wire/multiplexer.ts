@@ -129,7 +129,7 @@ export class Stream {
   }
 
   async #write(chunk: Uint8Array): Promise<void> {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       while (this.#credit <= FRAME_COST && !this.#finished)
         await new Promise<void>((resolve) => (this.#wakeWriter = resolve));
       this.signal.throwIfAborted();

@@ -88,7 +88,7 @@ export const BATCH: RequestCodec<readonly Uint8Array[]> = {
   },
   decode(body) {
     const parts: Uint8Array[] = [];
-    for (const reader = new Reader(body); !reader.done; ) parts.push(reader.bytes());
+    for (const reader = new Reader(body); !reader.done;) parts.push(reader.bytes());
     return parts;
   },
 };

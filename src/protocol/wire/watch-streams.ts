@@ -55,7 +55,7 @@ export function writeRecord(frames: Pick<Frames, 'open'>, { id, kind, body }: St
 /** Throws RangeError on malformed input. */
 export function readRecords(message: Uint8Array): StreamRecord[] {
   const records: StreamRecord[] = [];
-  for (const reader = new Reader(message); !reader.done; )
+  for (const reader = new Reader(message); !reader.done;)
     records.push({ id: reader.varint(), kind: reader.u8(), body: reader.bytes() });
   return records;
 }

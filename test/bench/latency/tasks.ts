@@ -130,7 +130,7 @@ export const TASKS = {
 
 /** Polls one list, because `kubectl wait --all` makes its requests for one Deployment after the other. */
 async function untilAvailable(tools: Tools): Promise<void> {
-  for (const deadline = Date.now() + TIMEOUT_MS; Date.now() < deadline; ) {
+  for (const deadline = Date.now() + TIMEOUT_MS; Date.now() < deadline;) {
     const { items } = JSON.parse(await tools.kubectl('get', '--raw', `${APPS}/deployments`)) as {
       items: { status: { availableReplicas?: number } }[];
     };

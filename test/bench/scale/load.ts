@@ -84,7 +84,7 @@ export class Load {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#suspension = promise;
     try {
-      for (const deadline = Date.now() + DRAIN_MS; this.#inFlight > 0 && Date.now() < deadline; ) await sleep(10);
+      for (const deadline = Date.now() + DRAIN_MS; this.#inFlight > 0 && Date.now() < deadline;) await sleep(10);
       return await measure();
     } finally {
       this.#suspension = undefined;
@@ -95,7 +95,7 @@ export class Load {
   /** Checks that each watch got as many events as its node had updates. */
   async close(): Promise<void> {
     const wrong = (): number => [...this.#undelivered.values()].filter((count) => count !== 0).length;
-    for (const deadline = Date.now() + DELIVERY_MS; wrong() > 0 && Date.now() < deadline; ) await sleep(100);
+    for (const deadline = Date.now() + DELIVERY_MS; wrong() > 0 && Date.now() < deadline;) await sleep(100);
     if (wrong() > 0) this.#fail(`${wrong()} watches got the wrong number of events`);
     this.#closing.abort();
   }

@@ -192,7 +192,7 @@ class Simulation {
   run(): void {
     const world = this.#world;
     for (const client of this.#clients) client.start();
-    for (let left = WATCHES; left > 0; ) {
+    for (let left = WATCHES; left > 0;) {
       const count = Math.min(left, world.pick([1, 1, 2, 3]));
       left -= count;
       world.after(world.between(0, 6_000), undefined, () => world.pick(this.#clients).watch(count));

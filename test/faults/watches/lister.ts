@@ -54,7 +54,7 @@ export async function list(scene: Scene, random: Random, plan: ListPlan): Promis
 }
 
 async function readPages({ target }: Scene, { plan, path, revisions, texts }: Listing): Promise<void> {
-  for (let next: string | undefined = path; next !== undefined; ) {
+  for (let next: string | undefined = path; next !== undefined;) {
     const signal = AbortSignal.timeout(PATIENCE_MS / 3);
     const bytes = await buffer(await bodyOf(await target.fetch(next, { headers: headersOf(plan, true), signal })));
     try {

@@ -8,7 +8,7 @@ class Message {
   readonly #fields: { number: number; value: Buffer | number }[] = [];
 
   constructor(bytes: Uint8Array) {
-    for (const reader = new BinaryReader(bytes); reader.pos < reader.len; ) {
+    for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
       const [number, type] = reader.tag();
       this.#fields.push({
         number,

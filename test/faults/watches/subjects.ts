@@ -129,7 +129,7 @@ export async function install(target: Target): Promise<number> {
   for (const subject of CUSTOM) {
     await succeed(target, DEFINITIONS, { method: 'POST', body: definitionOf(subject) });
     const path = collectionPath(subject, subject.versions[0]!);
-    for (const deadline = Date.now() + PATIENCE_MS; (await call(target, path)).status !== 200; ) {
+    for (const deadline = Date.now() + PATIENCE_MS; (await call(target, path)).status !== 200;) {
       if (Date.now() > deadline) throw new Error(`${path} is not served`);
       await target.pause(RETRY_MS);
     }

@@ -122,7 +122,7 @@ export async function runProbes(
   const base = `/api/v1/namespaces/${namespace}`;
   const [timelines, createdAt] = [{} as Timelines, new Map<string, number>()];
   const observe = async (seconds: number): Promise<void> => {
-    for (const end = now() + seconds * 1000; now() < end; ) {
+    for (const end = now() + seconds * 1000; now() < end;) {
       await wait(500);
       const [pods, events] = await Promise.all([send('GET', `${base}/pods`), send('GET', `${base}/events`)]);
       for (const pod of pods.items) {

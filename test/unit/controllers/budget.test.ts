@@ -27,7 +27,7 @@ async function open(stored: object = {}) {
 /** The consumers take turns until all are held. Returns what each got. */
 function exhaust(budget: WriteBudget, consumers: Consumer[]): number[] {
   const writes = consumers.map(() => 0);
-  for (let isBusy = true; isBusy; ) {
+  for (let isBusy = true; isBusy;) {
     isBusy = false;
     for (const [i, consumer] of consumers.entries()) {
       if (budget.hold(consumer) > 0) continue;

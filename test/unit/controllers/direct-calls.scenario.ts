@@ -172,7 +172,7 @@ async function perform(seed: number, isDirect: boolean) {
     consistency: { type: 'linearizable' },
   });
   const events: string[] = [];
-  for (let last = 0; last < revision; )
+  for (let last = 0; last < revision;)
     for (const event of (await watch.next())!) {
       if (!('record' in event)) continue;
       last = event.record.modRevision;

@@ -88,7 +88,7 @@ describe('placement', () => {
     expect(await keysOf(main)).toEqual([keys[0], keys[4], keys[5]]);
     expect(await keysOf(volatile)).toEqual([keys[1], keys[2], keys[3]]);
     const seen: string[] = [];
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const request = { prefix: '/registry/', limit: 2, consistency: fresh, term: 't', ...(after && { after }) };
       const page = await keyspace.list(request);
       seen.push(...page.records.map(({ key }) => key));

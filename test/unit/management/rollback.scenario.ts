@@ -13,7 +13,7 @@ let management: Management;
 
 async function issuesFor(release: string): Promise<string[]> {
   const issues: RollbackIssue[] = [];
-  for (let next = ''; ; ) {
+  for (let next = ''; ;) {
     const { status, body } = await management.call('GET', `${ROLLBACK_PATH}?to=${release}${next}`);
     expect(status, body.message).toBe(200);
     issues.push(...body.issues);

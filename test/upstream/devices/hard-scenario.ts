@@ -206,7 +206,7 @@ class Generator extends Dice {
       this.#device({ numa: Math.floor(i / size) }, { allowMultipleAllocations: true }),
     );
     const requests: Tree[] = [];
-    for (let [room, results] = [16 * size * this.oneOf([0.8, 0.9, 1]), 0]; room > 0 && results < MAX_RESULTS - 3; ) {
+    for (let [room, results] = [16 * size * this.oneOf([0.8, 0.9, 1]), 0]; room > 0 && results < MAX_RESULTS - 3;) {
       const [count, share] = [this.between(1, 3), this.between(3, 12)];
       requests.push(this.#request(this.#ask(count, undefined, { capacity: { requests: { memory: `${share}Gi` } } })));
       [room, results] = [room - count * share, results + count];

@@ -51,12 +51,12 @@ export class Clock {
   }
 
   async wait(ticks: number): Promise<void> {
-    for (const start = Date.now(); this.ticksSince(start) < ticks; ) await this.tick();
+    for (const start = Date.now(); this.ticksSince(start) < ticks;) await this.tick();
   }
 
   /** Whether the condition comes true in time. */
   async within(ticks: number, condition: () => boolean): Promise<boolean> {
-    for (const start = Date.now(); !condition() && this.ticksSince(start) < ticks; ) await this.tick();
+    for (const start = Date.now(); !condition() && this.ticksSince(start) < ticks;) await this.tick();
     return condition();
   }
 }

@@ -92,7 +92,7 @@ export class StateTransfer {
   }
 
   async #fetchAll(from: NodeId, sink: StateSink): Promise<StateHead | undefined> {
-    for (let failures = 0; failures < MAX_FAILURES; ) {
+    for (let failures = 0; failures < MAX_FAILURES;) {
       const request = encodeStateRequest(sink.request);
       let bytes: Uint8Array;
       try {

@@ -50,8 +50,7 @@ const matches = (evaluator: Evaluator, quota: KubeObject, object: KubeObject): b
  * alone.
  */
 export type Assessment =
-  | { refusal: string; isFault?: boolean }
-  | { charges: { quota: KubeObject; used: ResourceList }[] };
+  { refusal: string; isFault?: boolean } | { charges: { quota: KubeObject; used: ResourceList }[] };
 
 /** Something that may be used only where a quota counts it, by parts of its name or by scope. */
 export interface Limited {

@@ -15,7 +15,7 @@ function csvRecords(file: string): CsvRecord[] {
   const records: CsvRecord[] = [];
   let line = 1;
   let record: CsvRecord = { line, fields: [] };
-  for (let at = 0, more = true; more || at < text.length; ) {
+  for (let at = 0, more = true; more || at < text.length;) {
     FIELD.lastIndex = at;
     const match = FIELD.exec(text);
     if (match === null)

@@ -65,7 +65,7 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
   }
 
   async function waitFor(ticket: Ticket): Promise<void> {
-    for (let reached = ticket.arrivedAt; ticket.startsAt !== undefined && ticket.startsAt - reached >= 1; ) {
+    for (let reached = ticket.arrivedAt; ticket.startsAt !== undefined && ticket.startsAt - reached >= 1;) {
       const delay = ticket.startsAt - reached;
       reached = ticket.startsAt;
       await sleep(delay);

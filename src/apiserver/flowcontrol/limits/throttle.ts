@@ -48,7 +48,7 @@ export class Throttle {
     const ticket: Ticket = { account, arrivedAt: now, startsAt: undefined };
     this.#shares.add(account, 1);
     // Each victim holds more than the one before, so this ends.
-    for (let next: Ticket | undefined = ticket; next !== undefined; ) next = this.#schedule(next, now);
+    for (let next: Ticket | undefined = ticket; next !== undefined;) next = this.#schedule(next, now);
     return ticket;
   }
 

@@ -57,7 +57,7 @@ export function leaseRelayedWatch(
 }
 
 function takeMemory(lease: WatchLease, bytes: number, freedBefore: number, hasShare: boolean): WatchLease {
-  for (let freed = freedBefore; freed < bytes && !(hasShare ? fitsShare(lease, bytes) : watchQuota.admits(bytes)); ) {
+  for (let freed = freedBefore; freed < bytes && !(hasShare ? fitsShare(lease, bytes) : watchQuota.admits(bytes));) {
     const more = watchQuota.preemptFor(lease, bytes, 'bytes');
     if (more === 0) throw watchQuota.admits(bytes) ? shareExceeded('memory for watches') : new MemoryExhaustedError();
     freed += more;

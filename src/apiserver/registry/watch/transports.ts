@@ -104,7 +104,7 @@ export class WebSocketTransport implements WatchTransport {
 
 function* protobufEvents(frames: Uint8Array): Iterable<Uint8Array> {
   const view = new DataView(frames.buffer, frames.byteOffset, frames.length);
-  for (let at = 0; at < frames.length; ) {
+  for (let at = 0; at < frames.length;) {
     const start = at + LENGTH_BYTES;
     at = start + view.getUint32(at);
     yield frames.subarray(start, at);

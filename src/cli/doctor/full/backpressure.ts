@@ -113,7 +113,7 @@ export async function flood(
   };
   /** Counts polls and not time, so that a pause of this process is not taken for a stall. */
   const untilStill = async (progress: () => number, stillMs: number, isDone: () => boolean): Promise<boolean> => {
-    for (let still = 0; still < stillMs / POLL_MS; ) {
+    for (let still = 0; still < stillMs / POLL_MS;) {
       const before = progress();
       await sleep(POLL_MS, undefined, { signal });
       if (isBroken) throw new Error(`the stream broke after ${megabytes(written)} instead of pausing its writer`);

@@ -54,7 +54,7 @@ async function closeAfterEvent(cluster: TemporaryCluster, watches: Watch[]): Pro
 
 async function followHandover(cluster: TemporaryCluster, watches: Watch[]): Promise<string> {
   let slowestMs = 0;
-  for (const end = performance.now() + HANDOVER_MS; performance.now() < end; ) {
+  for (const end = performance.now() + HANDOVER_MS; performance.now() < end;) {
     const early = await watches[0]!.next(PAUSE_MS);
     if (early !== undefined) throw unexpectedEvent(early);
     const resourceVersion = await cluster.changeConfigMap('later', String(performance.now()));

@@ -69,7 +69,7 @@ function firstMatch(calendar: Calendar, offset: number, from: number, until: num
 /** The first time after `after`; Infinity if there is none. */
 function nextTime(calendar: Calendar, zone: Zone, after: number): number {
   const horizon = Date.UTC(new Date(after).getUTCFullYear() + HORIZON_YEARS + 1, 0);
-  for (let from = floor(after, MINUTE) + MINUTE; from < horizon; ) {
+  for (let from = floor(after, MINUTE) + MINUTE; from < horizon;) {
     const offset = zone(from);
     const hasShifted = (time: number): boolean => zone(time) !== offset;
     const until = hasShifted(from + WEEK) ? bisect(from, from + WEEK, hasShifted) : from + WEEK;

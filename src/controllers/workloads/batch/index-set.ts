@@ -28,7 +28,7 @@ export class IndexSet {
   }
 
   has(index: number): boolean {
-    for (let [low, high] = [0, this.#intervals.length]; low < high; ) {
+    for (let [low, high] = [0, this.#intervals.length]; low < high;) {
       const middle = (low + high) >> 1;
       const [first, last] = this.#intervals[middle]!;
       if (index < first) high = middle;

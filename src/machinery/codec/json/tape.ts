@@ -44,7 +44,7 @@ export class JsonTape {
     const open = this.#open;
     let count = 0;
     let top = 0;
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const byte = bytes[at]!;
       let from = at++;
       let inner = count;
@@ -121,7 +121,7 @@ export class JsonTape {
 function endOfObject(bytes: Uint8Array, from: number): number {
   const { length } = bytes;
   let at = from;
-  for (let depth = 1; depth > 0 && at < length; ) {
+  for (let depth = 1; depth > 0 && at < length;) {
     const byte = bytes[at++]!;
     if (byte === 0x7b) depth++;
     else if (byte === 0x7d) depth--;

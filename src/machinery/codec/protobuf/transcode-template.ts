@@ -133,7 +133,7 @@ export class Template<Slot> {
       const event = this.#patches[i]!;
       const first = start[event]! + 1;
       let to = written.length - this.#patches[i + 1]!;
-      for (let from = end[event]! - 1; from > first; ) written[--to] = json[--from]!;
+      for (let from = end[event]! - 1; from > first;) written[--to] = json[--from]!;
     }
   }
 

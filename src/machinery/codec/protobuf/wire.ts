@@ -65,7 +65,7 @@ export class Writer {
       this.#at = to;
       buffer[to++] = number * 8 + BYTES;
       buffer[to++] = length;
-      for (let from = start; from < end; ) buffer[to++] = bytes[from++]!;
+      for (let from = start; from < end;) buffer[to++] = bytes[from++]!;
       return;
     }
     this.#raw(bytes, start, end);
@@ -157,7 +157,7 @@ export class Writer {
     this.#at -= length;
     const buffer = this.#buffer;
     if (length > SHORT) buffer.set(bytes.subarray(start, end), this.#at);
-    else for (let from = start, to = this.#at; from < end; ) buffer[to++] = bytes[from++]!;
+    else for (let from = start, to = this.#at; from < end;) buffer[to++] = bytes[from++]!;
   }
 
   #reserve(length: number): void {
@@ -264,7 +264,7 @@ export class Reader {
   }
 
   #skipGroup(): void {
-    for (let depth = 1; depth > 0; ) {
+    for (let depth = 1; depth > 0;) {
       const type = this.varint() % 8;
       if (type === GROUP_START) depth++;
       else if (type === GROUP_END) depth--;

@@ -17,7 +17,7 @@ export const controlError = (text: string): string | undefined =>
 /** libyaml's first error about the characters of a UTF-8 stream, if any. `text`: the bytes, decoded leniently. */
 export function readerError(bytes: Uint8Array, text: string): string | undefined {
   if (!text.includes('\ufffd')) return controlError(text);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const width = sequenceAt(bytes, at);
     if (typeof width === 'string') return controlError(new TextDecoder().decode(bytes.subarray(0, at))) ?? width;
     at += width;

@@ -121,7 +121,7 @@ export function literal(value: string, indent: number, step = 2): string {
   const body = value.endsWith('\n') ? value.slice(0, -1) : value;
   const out = new TextBuilder();
   const newline = `\n${pad(indent)}`;
-  for (let from = 0; from <= body.length; ) {
+  for (let from = 0; from <= body.length;) {
     const found = body.indexOf('\n', from);
     const end = found < 0 ? body.length : found;
     out.add(end === from ? '\n' : newline + body.slice(from, end));

@@ -64,7 +64,7 @@ const DOUBLE_QUOTED = /[^"\\\n\u2028\u2029]*/y;
 export function quotedScalar(cursor: Cursor): string {
   const quote = cursor.peek();
   const out = new TextBuilder();
-  for (cursor.at++; ; ) {
+  for (cursor.at++; ;) {
     if (cursor.atDocumentMarker()) throw cursor.error('found unexpected document indicator');
     const run = cursor.take(quote === '"' ? DOUBLE_QUOTED : SINGLE_QUOTED);
     const c = cursor.peek();
@@ -149,7 +149,7 @@ function endOfLine(cursor: Cursor): void {
 /** Consumes empty lines and the next line's indentation, up to `column`. */
 function emptyLines(cursor: Cursor, column = Infinity): { breaks: string; widest: number } {
   let breaks: TextBuilder | undefined;
-  for (let widest = 0; ; ) {
+  for (let widest = 0; ;) {
     while (cursor.column < column && cursor.peek() === ' ') cursor.at++;
     widest = Math.max(widest, cursor.column);
     if (cursor.column < column && cursor.peek() === '\t')

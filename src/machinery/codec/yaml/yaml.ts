@@ -128,7 +128,7 @@ class Reader {
 
   #pairs(map: number, out: JsonObject): JsonObject {
     const document = this.#document;
-    for (let key = map + 1; key < document.end(map); ) {
+    for (let key = map + 1; key < document.end(map);) {
       const member = document.end(key);
       if (this.#isMergeKey(key)) this.#merge(member, out);
       else {

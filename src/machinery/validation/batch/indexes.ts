@@ -2,7 +2,7 @@ const quote = (text: string) => JSON.stringify(text);
 
 /** Yields them one at a time, because a request can hold millions. */
 function* fragments(list: string): Generator<string, undefined> {
-  for (let start = 0; start <= list.length; ) {
+  for (let start = 0; start <= list.length;) {
     const comma = list.indexOf(',', start);
     const end = comma < 0 ? list.length : comma;
     yield list.slice(start, end);

@@ -51,7 +51,7 @@ class MessageCounter {
 
   count(chunk: Buffer): number {
     let messages = 0;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const skipped = Math.min(this.#payloadLeft, chunk.length - at);
       this.#payloadLeft -= skipped;
       at += skipped;

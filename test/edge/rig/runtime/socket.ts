@@ -122,7 +122,7 @@ function callsIn(message: string | Uint8Array): { operation: string; bytes: numb
   if (typeof message === 'string') return [];
   const calls = [];
   try {
-    for (const reader = new Reader(message); !reader.done; ) {
+    for (const reader = new Reader(message); !reader.done;) {
       reader.varint();
       calls.push({ operation: reader.string().split('?')[0]!, bytes: reader.bytes().length });
     }

@@ -13,7 +13,7 @@ export async function peakLiveMemory<T>(
   const peaks: Record<string, number> = {};
   const running = work();
   const ended = Promise.allSettled([running]).then(() => true);
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     done = await Promise.race([ended, sleep(intervalMs, false)]);
     for (const [name, bytes] of Object.entries(await rig.liveMemory())) peaks[name] = Math.max(bytes, peaks[name] ?? 0);
   }

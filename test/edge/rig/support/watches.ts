@@ -33,7 +33,7 @@ export class ClientWatch {
   }
 
   #scan(chunk: Buffer): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const end = chunk.indexOf(NEWLINE, at);
       this.#head += chunk.toString(
         'latin1',

@@ -247,7 +247,7 @@ class Scenario {
     const { site } = this.stage;
     const world = this.#world;
     const busy = (): Lane[] => this.#lanes.filter(({ process }) => process.busy);
-    for (let left = operations; left > 0 || busy().length > 0; ) {
+    for (let left = operations; left > 0 || busy().length > 0;) {
       const until = world.now + world.between(0, 2_000);
       // An operation takes a few dozen log entries and far less than a second, so time alone would make few overlap.
       const { moments } = this.stage.ledger.historyOf(REGISTRY_PREFIX).current;

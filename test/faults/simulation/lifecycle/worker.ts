@@ -163,7 +163,7 @@ class PlainTenant implements Tenant {
   }
 
   async updateSettings(change: SettingsChange, alongside: Operation[] = []): Promise<StoredSettings> {
-    for (const key = SETTINGS_KEY; ; ) {
+    for (const key = SETTINGS_KEY; ;) {
       const existing = await this.#read();
       const stored = await change(existing?.stored ?? ({ settings: {} } as StoredSettings));
       const { ok } = await this.keyspace().propose({

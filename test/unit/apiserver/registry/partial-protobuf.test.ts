@@ -19,7 +19,7 @@ beforeAll(async () => {
 /** The length-delimited fields of a message, in order. */
 function fieldsOf(bytes: Uint8Array): [number, Uint8Array][] {
   const fields: [number, Uint8Array][] = [];
-  for (const reader = new Reader(bytes); !reader.done; ) fields.push([reader.varint() >> 3, reader.bytes()]);
+  for (const reader = new Reader(bytes); !reader.done;) fields.push([reader.varint() >> 3, reader.bytes()]);
   return fields;
 }
 

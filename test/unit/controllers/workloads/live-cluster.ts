@@ -90,7 +90,7 @@ export class LiveCluster {
       const query = { prefix: '/registry/pods/', limit: 0, consistency: { type: 'linearizable' } } as const;
       const since = { revision: this.#revision, records: 1e6 };
       const changed: Pod[] = [];
-      for (let after: string | undefined = ''; after !== undefined; ) {
+      for (let after: string | undefined = ''; after !== undefined;) {
         const page = await this.cluster.keyspace.list({ ...query, since, after });
         changed.push(...page.records.map((record) => decodeStored(record)));
         this.#revision = page.revision;

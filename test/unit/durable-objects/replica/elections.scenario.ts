@@ -110,7 +110,7 @@ it('backs off from a preferred replica that fails whenever it leads', async () =
   const group = new DistantGroup(() => 20);
   await group.load(5_000);
   let failures = 0;
-  for (const end = group.now + 120_000; group.now < end; ) {
+  for (const end = group.now + 120_000; group.now < end;) {
     await group.load(500);
     if (!group.driver(1).isLeader) continue;
     failures++;

@@ -135,7 +135,7 @@ test.each([
   const isSlow = (id = 0) => slow.includes(id);
   regions.objects.transit = (from, to) => (from !== to && [from, to].some(isSlow) ? sleep(350) : transit!(from, to));
   // After 10 s, a Worker's suspicion would replace the leader too.
-  for (const end = Date.now() + (stays ? 10_000 : 8_000); Date.now() < end; ) await call(2, 'GET', MAPS);
+  for (const end = Date.now() + (stays ? 10_000 : 8_000); Date.now() < end;) await call(2, 'GET', MAPS);
   expect((await regions.objects.get(2)!.replica.call('status', new Uint8Array()))[1] === 1).toBe(stays);
 });
 

@@ -70,7 +70,7 @@ describe('a move', () => {
     ['wnam enam weur', 'oc', 'enam oc sam'],
   ])('from %s to %s can stop at any call and go on to %s', async (from, to, then) => {
     let count = 0;
-    for (let crashed = true; crashed; ) {
+    for (let crashed = true; crashed;) {
       const shard = await created(from);
       crashed = await underLoad(shard, shard.crashMove(to, ++count));
       await run(sleep(3_000));

@@ -117,7 +117,7 @@ describe('replacing a replica', { timeout: 60_000 }, () => {
       }
     };
     let alone = 0;
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       await new Promise((resolve) => setImmediate(resolve));
       if (!isNew(group.member(leader.status().id))) continue;
       const known = [...group.members.values()].filter(isNew).length;

@@ -46,7 +46,7 @@ function wellKnown(typeUrl: string, bytes: Uint8Array): Value | undefined {
   const name = typeUrl.split('/').at(-1);
   if (name !== 'google.protobuf.Timestamp' && name !== 'google.protobuf.Duration') return undefined;
   const fields: Record<number, bigint> = {};
-  for (let i = 0; i < bytes.length; ) {
+  for (let i = 0; i < bytes.length;) {
     const field = bytes[i++]! >> 3;
     let value = 0n;
     for (let shift = 0n; ; shift += 7n) {

@@ -120,7 +120,7 @@ describe('a rebuild', () => {
   it('continues after a crash at any write, and no cluster serves without its objects', async () => {
     const site = await Site.deploy(source.rootKey);
     const crashed = new Set<string>();
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const writes = new Map<string, number>();
       let crashedInLeases = false;
       site.storage.intercept = (uid, method) => {

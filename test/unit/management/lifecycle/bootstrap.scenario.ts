@@ -33,7 +33,7 @@ test('concurrent requests complete an installation that crashed at any write', a
   const log = vi.spyOn(console, 'error').mockReturnValue();
   onTestFinished(() => log.mockRestore());
   let write = 0;
-  for (let crashed = true; crashed; ) {
+  for (let crashed = true; crashed;) {
     const storage = new MemoryStorage();
     const bindings = { GUNWALE_ROOT_KEY: generateRootKey() };
     let left = ++write;

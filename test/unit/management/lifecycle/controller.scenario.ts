@@ -198,7 +198,7 @@ test.each([
   async (outcome, simulatedNodes, writes) => {
     const before = await m.inventory();
     let write = 0;
-    for (let crashed = true; crashed; ) {
+    for (let crashed = true; crashed;) {
       const name = `c${++write}`;
       await m.call('POST', CLUSTERS, manifest(name, { ttl: '1h', settings: { ...adminToken('t'), simulatedNodes } }));
       crashed = await crashAt(write);
@@ -217,7 +217,7 @@ test.each([
 test('an expiry that crashes at any write leaks nothing', async () => {
   const before = await m.inventory();
   let write = 0;
-  for (let crashed = true; crashed; ) {
+  for (let crashed = true; crashed;) {
     m.elapsedMs = 0;
     await m.create('a', { ttl: '1h' });
     m.elapsedMs = 2 * HOUR;

@@ -26,7 +26,7 @@ async function migrate(tenant: Tenant, version: number, eraser: Eraser): Promise
 it.each([1, 2])('reaches key version %i after a failure of any storage call', async (version) => {
   const deployment = await memoryDeployment();
   let failAt = 0;
-  for (let failed = true; failed; ) {
+  for (let failed = true; failed;) {
     const tenant = await deployment.create(`c${++failAt}`);
     if (version === 1) await tenant.updateSettings(({ encryption: _, ...rest }) => rest);
     for (const value of VALUES) await tenant.keyspace().propose(put(SECRETS + value[0], value));

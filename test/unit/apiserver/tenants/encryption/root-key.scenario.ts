@@ -93,7 +93,7 @@ it('resumes after an interruption at any point, and every cluster stays readable
   const names = [...'abcdefgh', 'default'];
   const { host } = await start(names);
   const retired: string[] = [];
-  for (let interrupted = true; interrupted; ) {
+  for (let interrupted = true; interrupted;) {
     host.crashIn = retired.unshift(host.ring);
     interrupted = await host.rotate().then(
       () => false,

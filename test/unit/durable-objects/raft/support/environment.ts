@@ -86,7 +86,7 @@ export class Environment {
 
   /** Lets the replicas `ids` work and talk until nothing is left to do. */
   stabilize(ids: readonly NodeId[]): void {
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       for (const id of ids) {
         while (this.#cluster.node(id).hasReady()) {

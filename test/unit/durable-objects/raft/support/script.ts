@@ -14,7 +14,7 @@ export type Part = string | Stanza;
 export function parseScript(text: string): Part[] {
   const lines = text.replace(/\n+$/, '').split('\n');
   const parts: Part[] = [];
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     const line = lines[at]!;
     if (line === '' || line.startsWith('#')) {
       parts.push(line);

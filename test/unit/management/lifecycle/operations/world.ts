@@ -82,7 +82,7 @@ export class World {
   /** Lets the controller work on the clusters for which it is not already running, as it would while one run waits. */
   async reconcileOthers(): Promise<void> {
     for (const name of NAMES)
-      for (let dueAt = 0; !this.#runs.has(name) && dueAt <= this.management.deployment.now().getTime() + 1_000; )
+      for (let dueAt = 0; !this.#runs.has(name) && dueAt <= this.management.deployment.now().getTime() + 1_000;)
         ({ dueAt } = await this.#reconcile(name));
   }
 
