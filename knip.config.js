@@ -36,6 +36,8 @@ export default ({ production }) => ({
   ignoreDependencies: [
     '@aws-cdk/lambda-layer-kubectl-v36',
     '@biomejs/biome',
+    // A peer of @peculiar/x509, which Yarn does not install by itself.
+    '@peculiar/asn1-schema',
     'dependency-cruiser',
     'kubernetes-types',
     'workerd',
