@@ -35,9 +35,9 @@ function muchNearer({ memory: { roundTrips, leader }, members }: Route): number 
 }
 
 export function nearbyReplica(route: Route, now: number): number | undefined {
-  const { roundTrips, leader, avoid, nearbyPausedUntil, contact } = route.memory;
+  const { roundTrips, isLocating, leader, avoid, nearbyPausedUntil, contact } = route.memory;
   if (leader === 0 || now < nearbyPausedUntil || !hasShortcuts(route)) return undefined;
-  const id = roundTrips.size === 0 ? contact.nearest : muchNearer(route);
+  const id = isLocating || roundTrips.size === 0 ? contact.nearest : muchNearer(route);
   return id !== undefined && route.members.includes(id) && (avoid.get(id) ?? 0) <= now ? id : undefined;
 }
 

@@ -14,6 +14,7 @@ const FIRST_RESULT_MS = 1_000;
 const SLOW_MS = 30;
 /** The lost time that justifies a measurement. It doubles with each one, since a large list is slow too. */
 const LOST_MS = 150;
+/** A slow call starts no measurement this soon after another has begun. */
 const MEASUREMENT_MS = 2_000;
 
 /** The shortest of a few round trips to a replica, also recorded in the route; undefined if it is unreachable. */
@@ -42,9 +43,15 @@ function refreshRoundTrips(route: Route, now: () => number, then?: () => void): 
   const { memory } = route;
   if (now() < memory.measureAt) return;
   memory.measureAt = now() + REMEASURE_MS;
+  memory.slowCalls.measuredAt = now();
   memory.firstMeasurement ??= new Settlement();
-  const measured = Promise.all(route.members.map((id) => measureRoundTrip(route, id, now)));
-  route.keep?.(measured.then(() => memory.firstMeasurement?.resolve()).then(then));
+  memory.isLocating = memory.roundTrips.size === 0;
+  const measured = Promise.all(route.members.map((id) => measureRoundTrip(route, id, now))).then(() => {
+    memory.isLocating = false;
+    memory.firstMeasurement?.resolve();
+    then?.();
+  });
+  route.keep?.(measured);
 }
 
 /** An isolate whose calls are fast never measures. A first result is kept only if `isUseful`: it may be noise. */
@@ -55,7 +62,8 @@ export function measureIfSlow(route: Route, ms: number, now: () => number, isUse
   if (now() < slowCalls.measuredAt + MEASUREMENT_MS) return;
   slowCalls.lostMs += Math.max(0, ms - SLOW_MS - 4 * Math.max(0, ...roundTrips.values()));
   if (slowCalls.lostMs >= LOST_MS * 2 ** slowCalls.measurements) {
-    memory.slowCalls = { lostMs: 0, measuredAt: now(), measurements: slowCalls.measurements + 1 };
+    slowCalls.lostMs = 0;
+    slowCalls.measurements++;
     memory.measureAt = 0;
   } else if (isFirst) return;
   refreshRoundTrips(route, now, () => {

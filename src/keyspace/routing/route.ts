@@ -55,7 +55,9 @@ export interface ShardMemory {
   roundTrips: Map<number, number>;
   measureAt: number;
   firstMeasurement?: Settlement;
-  /** Time lost in slow calls since they last caused a measurement, when that was, and how often it has happened. */
+  /** Set until the first measurement has ended for every replica. Before that, a busy replica looks like a far one. */
+  isLocating?: boolean;
+  /** Time lost in slow calls since they last caused a measurement, when any last began, and how many they caused. */
   slowCalls: { lostMs: number; measuredAt: number; measurements: number };
   /** Set when the nearby follower runs older code; see `nearby.ts`. */
   nearbyPausedUntil: number;

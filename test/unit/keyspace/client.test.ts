@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Client } from '../../../src/keyspace/client/client.ts';
 import { nearbyFollower, noteLatency } from '../../../src/keyspace/routing/nearby.ts';
+import { locateReplicas } from '../../../src/keyspace/routing/nearest.ts';
 import { newMemory, type Route } from '../../../src/keyspace/routing/route.ts';
 import { PROPOSAL_ID_LENGTH, stampOf } from '../../../src/protocol/storage/commands.ts';
 import {
@@ -146,6 +147,37 @@ describe('keyspace client', () => {
     noteLatency(route, 500, now);
     await Promise.all(kept);
     expect(nearbyFollower(route, now())).toBeUndefined();
+  });
+
+  it('measures once, although calls are slow meanwhile', async () => {
+    const { route, calls } = clientOf({ 1: found, 2: found, 3: found });
+    const kept: Promise<unknown>[] = [];
+    Object.assign(route, { multiRegion: true, keep: (work: Promise<unknown>) => kept.push(work) });
+    const slowCallAt = async (now: number) => {
+      noteLatency(route, 500, () => now);
+      await Promise.all(kept);
+      return calls.length;
+    };
+    await locateReplicas(route, () => 10_000);
+    expect([await slowCallAt(11_000), await slowCallAt(13_000)]).toEqual([9, 18]);
+  });
+
+  it.each([
+    ['responds', found, undefined],
+    ['is lost', down, 2],
+  ])('prefers no follower until the first measurement shows whether a slow leader %s', async (_, reply, expected) => {
+    const busy = Promise.withResolvers<void>();
+    const slow: Reply = (...call) => busy.promise.then(() => reply(...call));
+    const { route, memory } = clientOf({ 1: slow, 2: found, 3: found });
+    const kept: Promise<unknown>[] = [];
+    Object.assign(route, { multiRegion: true, keep: (work: Promise<unknown>) => kept.push(work) });
+    const now = () => 10_000;
+    memory.leader = 1;
+    await locateReplicas(route, now);
+    expect(nearbyFollower(route, now())).toBeUndefined();
+    busy.resolve();
+    await Promise.all(kept);
+    expect(nearbyFollower(route, now())).toBe(expected);
   });
 
   it('does not count the time in which its own process stood still', async () => {
