@@ -38,9 +38,6 @@ export default ({ production }) => ({
     '@biomejs/biome',
     'dependency-cruiser',
     'kubernetes-types',
-    // Peers of @peculiar/x509 and its packages. Yarn installs no peer by itself.
-    '@peculiar/asn1-schema',
-    'asn1js',
     'workerd',
     'wrangler',
     ...(production ? ['core-js'] : []),
