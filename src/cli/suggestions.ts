@@ -24,7 +24,9 @@ function commandHint(parent: Command, word: string, next = ''): string {
 }
 
 function improved(command: Command, message: string): string {
-  // The value may be a secret.
+  // A stray argument or an unknown option's value may be a secret.
+  const excess = /^too many arguments.*? but got \d+(?=: )/s.exec(message)?.[0];
+  if (excess !== undefined) return `${excess}.`;
   const option = /^unknown option '([^=]*)(?:=.*)?'$/s.exec(message)?.[1];
   if (option !== undefined) {
     const known = command

@@ -94,6 +94,12 @@ describe('a suggestion follows', () => {
     }
   });
 
+  test('a stray argument is counted, and not printed', async () => {
+    expect(await printed(['agent', '--server=https://a.test', '--token=', 'secret'])).toBe(
+      "gunwale: too many arguments for 'agent'. Expected 0 arguments but got 1.\n",
+    );
+  });
+
   test('each mistyped flag of the server', () => {
     for (const name of [...flagTable.keys()].filter(({ length }) => length > 1))
       expect(() => parseFlags([`--${name[0]}${name}=secret`])).toThrow(
