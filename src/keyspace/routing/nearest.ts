@@ -45,7 +45,7 @@ function refreshRoundTrips(route: Route, now: () => number, then?: () => void): 
   memory.measureAt = now() + REMEASURE_MS;
   memory.slowCalls.measuredAt = now();
   memory.firstMeasurement ??= new Settlement();
-  memory.isLocating = memory.roundTrips.size === 0;
+  memory.isLocating ||= memory.roundTrips.size === 0;
   const measured = Promise.all(route.members.map((id) => measureRoundTrip(route, id, now))).then(() => {
     memory.isLocating = false;
     memory.firstMeasurement?.resolve();

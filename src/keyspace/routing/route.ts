@@ -55,7 +55,7 @@ export interface ShardMemory {
   roundTrips: Map<number, number>;
   measureAt: number;
   firstMeasurement?: Settlement;
-  /** Set until the first measurement has ended for every replica. Before that, a busy replica looks like a far one. */
+  /** Set until a measurement has first ended for every replica. Before that, a busy replica looks like a far one. */
   isLocating?: boolean;
   /** Time lost in slow calls since they last caused a measurement, when any last began, and how many they caused. */
   slowCalls: { lostMs: number; measuredAt: number; measurements: number };

@@ -165,7 +165,7 @@ describe('keyspace client', () => {
   it.each([
     ['responds', found, undefined],
     ['is lost', down, 2],
-  ])('prefers no follower until the first measurement shows whether a slow leader %s', async (_, reply, expected) => {
+  ])('ignores round trips until a measurement shows whether a slow leader %s', async (_, reply, expected) => {
     const busy = Promise.withResolvers<void>();
     const slow: Reply = (...call) => busy.promise.then(() => reply(...call));
     const { route, memory } = clientOf({ 1: slow, 2: found, 3: found });
@@ -175,6 +175,9 @@ describe('keyspace client', () => {
     memory.leader = 1;
     await locateReplicas(route, now);
     expect(nearbyFollower(route, now())).toBeUndefined();
+    memory.measureAt = 0;
+    await locateReplicas(route, now);
+    expect(nearbyFollower(route, now()), 'during a second measurement').toBeUndefined();
     busy.resolve();
     await Promise.all(kept);
     expect(nearbyFollower(route, now())).toBe(expected);

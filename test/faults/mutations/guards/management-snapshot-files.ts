@@ -31,8 +31,8 @@ export const guards: Guard[] = [
   {
     guard: 'a scheduled snapshot is read one part at a time',
     file: 'src/management/snapshots/bucket.ts',
-    find: 'size <= PART_BYTES; ',
-    replace: '; ',
+    find: 'size <= PART_BYTES;',
+    replace: ';',
     test: `${MEMORY} > an upload holds one part at a time, within a reservation that it releases before each pause`,
   },
   {
