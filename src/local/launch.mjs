@@ -22,6 +22,8 @@ const LOCAL_COMMAND = /^(start|run|envtest|defrag|egress|version|completion|cont
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const PROGRAM = join(root, 'build/local.mjs');
+/** The packed package has no build script. */
+export const isCheckout = existsSync(join(root, 'src/local/build/build.mjs'));
 
 /** Runs a command. An older Node.js continues in a private one, which is installed if the command cannot do without. */
 export async function launch(args) {
@@ -32,9 +34,9 @@ export async function launch(args) {
   await continueIn(findNode(root) ?? (await requiredNode(args)), [PROGRAM, ...args]);
 }
 
-/** Installs and builds what is out of date. The packed package has no build script, and is never written to. */
+/** Installs and builds what is out of date. The packed package is never written to. */
 export async function update(outputs) {
-  if (!existsSync(join(root, 'src/local/build/build.mjs'))) return;
+  if (!isCheckout) return;
   const say = (line) => process.stderr.write(`${line}\n`);
   try {
     await (await import('./build/install.mjs')).install(root, say);

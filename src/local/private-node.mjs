@@ -1,5 +1,5 @@
 // @ts-check
-// A newer Node.js for Gunwale alone, on machines that have an older one. It is never put on PATH.
+// A newer Node.js for Gunwale alone, on machines that have an older one. Only a checkout puts it on npm's PATH.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';

@@ -18,6 +18,7 @@ const parsedJson = {
 /**
  * esbuild hoists external imports, so every command would load these packages, which takes longer than all else at its start.
  * They are loaded when an export is first read. The proxy is the prototype, because esbuild keeps that when it copies a module.
+ * Each must have a CommonJS build, because Node.js 20.18 cannot `require` an ES module.
  */
 const lazyPackages = (filter) => ({
   name: 'lazy-packages',
@@ -87,7 +88,7 @@ const forNode = {
   platform: 'node',
   target: 'node20',
   external: ['commander', 'reflect-metadata', 'workerd'],
-  plugins: [lazyPackages(/^(@peculiar\/x509|cross-spawn|ws|yaml)$/), tablesFromFiles],
+  plugins: [lazyPackages(/^(@peculiar\/x509|ws|yaml)$/), tablesFromFiles],
 };
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
@@ -101,7 +102,7 @@ const productsOf = (root) => [
   {
     output: 'testing-server.mjs',
     entry: 'src/testing/server/main.ts',
-    options: { ...forNode, plugins: [lazyPackages(/^(cross-spawn|ws|yaml)$/)] },
+    options: { ...forNode, plugins: [lazyPackages(/^(ws|yaml)$/)] },
   },
   // CommonJS, which both `import` and Jest's `require` can load.
   {

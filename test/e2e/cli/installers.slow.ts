@@ -92,6 +92,16 @@ describe.each(VERSIONS)('Node.js %i', (version) => {
   });
 });
 
+test('a clone runs `npx wrangler` on Node.js 20', async () => {
+  const clone = temporaryFolder();
+  copyCheckout(clone);
+  rmSync(join(clone, 'node_modules'));
+  const env = { ...process.env, PATH: [join(tools, '20/node_modules/.bin'), PATH].join(delimiter) };
+  await outputOf(launch(['npm', 'ci'], clone, env));
+  const wrangler = launch(['sh', projectFile('test/runner/network.sh'), 'npx', 'wrangler', '--version'], clone, env);
+  expect(await outputOf(wrangler)).toMatch(/^4\.\d+/m);
+});
+
 test('without install scripts, gunwale/testing fetches a newer Node.js below 20.18', async () => {
   const project = temporaryFolder({ 'package.json': '{}', 'program.mjs': PROGRAM });
   await npm(project, 'install', '--ignore-scripts', tarball, `${NODE_PACKAGE.name}@20.17`);
