@@ -24,6 +24,7 @@ import {
 } from '../node/runtime.ts';
 import { RELEASE } from '../reference/release.ts';
 import { CHECKOUT } from '../runner/execute.ts';
+import { SHIPPED_NODE } from '../support/shipped-node/node.ts';
 import { hasImage, MMDEBSTRAP, podman, withPodman } from './podman.ts';
 
 /** Debian with Node.js, under the name that the manual's example builds on. */
@@ -55,7 +56,7 @@ export const bootstrapDebian = (target: string, flags: readonly string[] = []): 
     [
       ...([MMDEBSTRAP, '--quiet', '--mode=root', '--variant=apt'] as const),
       '--dpkgopt=force-unsafe-io',
-      `--customize-hook=upload ${process.execPath} /usr/local/bin/node`,
+      `--customize-hook=upload ${SHIPPED_NODE} /usr/local/bin/node`,
       '--customize-hook=chmod 755 "$1/usr/local/bin/node"',
       ...flags,
       ...['trixie', target, 'deb http://deb.debian.org/debian trixie main'],

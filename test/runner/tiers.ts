@@ -275,7 +275,7 @@ function slowUpgrades(): Suite[] {
         vitest(['upgrade', 'cli'], '--no-file-parallelism', ...files),
       ),
       requires: [networkNamespace, helmSource],
-      prepare: [node('test/edge/acceptance/install-helm.ts')],
+      prepare: [node('test/edge/acceptance/install-helm.ts'), node('test/support/shipped-node/prepare.ts')],
     },
   ];
 }

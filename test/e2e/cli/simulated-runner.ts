@@ -1,9 +1,11 @@
 /** As much of GitHub's runner as action.yml and the documented workflows need. */
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { projectFolder } from '../../../src/local/project.ts';
+import { SHIPPED_NODE } from '../../support/shipped-node/node.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { launch } from './run.ts';
 
@@ -109,13 +111,14 @@ export class Job {
 
     const { action = projectFolder } = this.#options;
     const { inputs, outputs, runs } = parse(readFileSync(join(action, 'action.yml'), 'utf8')) as Metadata;
-    if (runs.using !== `node${Number.parseInt(process.versions.node, 10)}`) throw new Error(`No ${runs.using}.`);
+    const version = execFileSync(SHIPPED_NODE, ['--print', 'process.versions.node'], { encoding: 'utf8' });
+    if (runs.using !== `node${Number.parseInt(version, 10)}`) throw new Error(`No ${runs.using}.`);
     const given = this.#expandAll(step.with);
     for (const [name, input] of Object.entries(inputs))
       env[`INPUT_${name.toUpperCase()}`] = given[name] ?? input.default ?? '';
-    const { result, state } = await this.#execute([process.execPath, join(action, runs.main)], env);
+    const { result, state } = await this.#execute([SHIPPED_NODE, join(action, runs.main)], env);
     for (const [name, value] of Object.entries(state)) env[`STATE_${name}`] = value;
-    this.#posts.push(async () => (await this.#execute([process.execPath, join(action, runs.post)], env)).result);
+    this.#posts.push(async () => (await this.#execute([SHIPPED_NODE, join(action, runs.post)], env)).result);
     const undeclared = [
       ...Object.keys(given).filter((name) => !(name in inputs)),
       ...Object.keys(result.outputs).filter((name) => !(name in outputs)),

@@ -22,6 +22,12 @@ const withHelm = (base: Suite): Suite => ({
   prepare: [node('test/edge/acceptance/install-helm.ts')],
 });
 
+/** For a suite that runs the action. */
+const withActionRuntime = (base: Suite): Suite => ({
+  ...base,
+  prepare: [...(base.prepare ?? []), node('test/support/shipped-node/prepare.ts')],
+});
+
 /** For a suite that installs from a registry. */
 const online = (base: Suite): Suite => ({ ...base, isolate: false });
 
@@ -93,7 +99,8 @@ export function cliShort(): Suite[] {
   ];
   const others = vitest('cli', ...testFiles('cli', SUFFIX.ci, [...single, testingSuite()]));
   const description = 'The tutorial, gunwale run, gunwale envtest and the documented workflows work';
-  return [withHelm(suite('previews', description, [...MANUAL, ...ACTION, ...MANAGEMENT], others)), ...single];
+  const previews = suite('previews', description, [...MANUAL, ...ACTION, ...MANAGEMENT], others);
+  return [withActionRuntime(withHelm(previews)), ...single];
 }
 
 export const cliFull = (): Suite[] => [
@@ -135,11 +142,13 @@ export const cliFull = (): Suite[] => [
   dialing(
     cliSuite('portable', 'What must work on every operating system works on this one', PACKAGE, 'portable.slow.ts'),
   ),
-  cliSuite(
-    'action',
-    'The GitHub Action handles its rarer inputs and failures on a simulated runner',
-    [...ACTION, ...CLI, ...EXAMPLES, 'docs/previews.md'],
-    'action.slow.ts',
+  withActionRuntime(
+    cliSuite(
+      'action',
+      'The GitHub Action handles its rarer inputs and failures on a simulated runner',
+      [...ACTION, ...CLI, ...EXAMPLES, 'docs/previews.md'],
+      'action.slow.ts',
+    ),
   ),
   online(cliSuite('package', 'The packed package has the right files, installs and runs', PACKAGE, 'package.slow.ts')),
   online(cliSuite('package-git', 'The package installs from git', PACKAGE, 'package-git.slow.ts')),
@@ -153,12 +162,14 @@ export const cliFull = (): Suite[] => [
       ),
     ),
   ),
-  online(
-    cliSuite(
-      'action-install',
-      'The GitHub Action installs itself as a runner downloads it',
-      [...ACTION, ...LOCAL, 'docs/previews.md'],
-      'action-install.slow.ts',
+  withActionRuntime(
+    online(
+      cliSuite(
+        'action-install',
+        'The GitHub Action installs itself as a runner downloads it',
+        [...ACTION, ...LOCAL, 'docs/previews.md'],
+        'action-install.slow.ts',
+      ),
     ),
   ),
   // It isolates each runner after the installation.

@@ -1,0 +1,4 @@
+// Downloads the action's Node.js while the network is reachable.
+import { installShippedNode } from './node.ts';
+
+await installShippedNode();
