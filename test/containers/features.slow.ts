@@ -264,10 +264,9 @@ test('a cluster with policies has DNS pods, and its load balancers do not connec
   await place.serve(`${BARE} --nodes 1 --node-image=localhost/idle-policies`);
   const objects = [podOf('web', webServer('page')), serviceOf('web', { type: 'LoadBalancer' })];
   await place.run(LOAD + apply(...objects, policyOf('deny', 'web', { policyTypes: ['Egress'] })) + untilReady('web'));
-  const dnsPods = () =>
-    place.run(
-      "kubectl -n kube-system get endpointslices -o 'jsonpath={..endpoints[?(@.conditions.ready==true)].targetRef.name}'",
-    );
+  // A JSONPath filter would fail on an empty slice, whose `endpoints` are null.
+  const ready = '{{range .items}}{{range .endpoints}}{{if .conditions.ready}}{{.targetRef.name}}{{end}}{{end}}{{end}}';
+  const dnsPods = () => place.run(`kubectl -n kube-system get endpointslices -o 'go-template=${ready}'`);
   await expect.poll(dnsPods).toBe('coredns-gunwale-1');
   await expect.poll(() => place.run('kubectl exec web -- wget -qO- http://web').catch(String)).toBe('page\n');
 
