@@ -67,7 +67,7 @@ const linesOnly = {
 };
 
 const common = { bundle: true, format: 'esm', legalComments: 'none', loader: { '.sql': 'text' }, metafile: true };
-/** Every MB of a script costs workerd five MB of memory. Names stay as they are: stack traces are read by people. */
+/** Every MB of a script costs workerd five MB of memory. */
 const forWorkerd = {
   ...common,
   minifyWhitespace: true,
@@ -76,7 +76,15 @@ const forWorkerd = {
   target: 'es2024',
   conditions: ['workerd', 'worker', 'browser'],
   external: ['cloudflare:*', 'node:*'],
+  write: false,
 };
+
+/** Stack traces need the names of functions, classes and methods, which esbuild would shorten too. */
+async function shortenVariables(_root, [{ text }]) {
+  const { minify } = await import('@swc/core');
+  const mangle = { toplevel: false, keep_fnames: true, keep_classnames: true, keep_private_props: true };
+  return (await minify(text, { module: true, compress: false, mangle, format: { asciiOnly: true } })).code;
+}
 
 const forNode = {
   ...common,
@@ -93,10 +101,10 @@ const forNode = {
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
 const productsOf = (root) => [
-  { output: 'worker.js', entry: 'src/local/worker/main.ts', options: forWorkerd },
+  { output: 'worker.js', entry: 'src/local/worker/main.ts', options: forWorkerd, assemble: shortenVariables },
   // Named as text, which is how the Worker imports it.
-  { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', options: forWorkerd },
-  { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd },
+  { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', options: forWorkerd, assemble: shortenVariables },
+  { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd, assemble: shortenVariables },
   { output: 'local.mjs', entry: 'src/cli/main.ts', options: forNode },
   // Every start creates certificates, and the library's many files load faster from the bundle.
   {
@@ -169,7 +177,7 @@ async function bundle(esbuild, root, cache, { output, entry, options, assemble, 
     ...sources,
     ...Object.keys(result.metafile.inputs).filter((path) => !path.startsWith('node_modules/')),
   ];
-  if (assemble) writeFileSync(outfile, assemble(root, result.outputFiles));
+  if (assemble) writeFileSync(outfile, await assemble(root, result.outputFiles));
   renameSync(outfile, final);
   writeFileSync(outfile, JSON.stringify({ inputs, lockfile, fingerprint: fingerprint(root, inputs) }));
   renameSync(outfile, recordOf(cache, output));
