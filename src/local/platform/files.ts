@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { realpathSync, rmSync } from 'node:fs';
+import { existsSync, realpathSync, rmSync } from 'node:fs';
 import { homedir, tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { say } from '../usage.ts';
@@ -45,8 +45,16 @@ export function dropInheritedAccess(folder: string): void {
   if (status !== 0) say(`Warning: icacls could not make ${folder} private. Other users may be able to read its keys.`);
 }
 
-/** Windows keeps a file while a process that is ending, or a virus scanner, has it open. */
-export const removeFolder = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 10 });
+const REMOVE_ATTEMPTS = 100;
+
+/**
+ * Windows keeps a file while a process that is ending, or a virus scanner, has it open. And `rmSync` stops without an
+ * error if another process removes an entry first, so it is repeated while the folder exists.
+ */
+export function removeFolder(path: string): void {
+  for (let attempts = 0; attempts < REMOVE_ATTEMPTS && existsSync(path); attempts++)
+    rmSync(path, { recursive: true, force: true, maxRetries: 10 });
+}
 
 /** Only Linux has it. */
 export const IP_FORWARDING_FILE = '/proc/sys/net/ipv4/ip_forward';

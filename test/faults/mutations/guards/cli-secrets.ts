@@ -1,0 +1,19 @@
+/** Secrets that the command must neither print nor leave behind. */
+import type { Guard } from '../guards.ts';
+
+export const guards: Guard[] = [
+  {
+    guard: 'a stray argument, which may be a secret, is not printed',
+    file: 'src/cli/suggestions.ts',
+    find: 'excess !== undefined',
+    replace: 'false',
+    test: 'test/unit/cli/habits.test.ts > a suggestion follows > a stray argument is counted, and not printed',
+  },
+  {
+    guard: 'a temporary folder, which may hold secrets, is removed completely',
+    file: 'src/local/platform/files.ts',
+    find: 'attempts < REMOVE_ATTEMPTS',
+    replace: 'attempts < 1',
+    test: 'test/unit/local/remove-folder.test.ts > a folder is removed although the first attempt stops at an entry that another process has removed',
+  },
+];
