@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { readGiven } from '../../../src/local/files/files.ts';
@@ -54,7 +55,7 @@ test('the bundle imports at its start only what every command needs and Node.js 
   await outputOf(gunwale(['--version'], temporaryFolder()));
   const bundle = readFileSync(join(projectFolder, 'build/local.mjs'), 'utf8').replaceAll('\\\n', '');
   const imported = new Set(bundle.match(/(?<=[}\s]from\s?")[\w@:/.-]+(?=";)/g));
-  expect([...imported].filter((name) => !name.startsWith('node:') || name === 'node:sqlite')).toEqual(['commander']);
+  expect([...imported].filter((name) => !isBuiltin(name) || name === 'node:sqlite')).toEqual(['commander']);
 });
 
 test('a signal to the launcher reaches its script', async () => {
