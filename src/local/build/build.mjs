@@ -76,7 +76,6 @@ const forWorkerd = {
   target: 'es2024',
   conditions: ['workerd', 'worker', 'browser'],
   external: ['cloudflare:*', 'node:*'],
-  write: false,
 };
 
 /** Stack traces need the names of functions, classes and methods, which esbuild would shorten too. */
@@ -85,6 +84,8 @@ async function shortenVariables(_root, [{ text }]) {
   const mangle = { toplevel: false, keep_fnames: true, keep_classnames: true, keep_private_props: true };
   return (await minify(text, { module: true, compress: false, mangle, format: { asciiOnly: true } })).code;
 }
+
+const workerdScript = { options: { ...forWorkerd, write: false }, assemble: shortenVariables };
 
 const forNode = {
   ...common,
@@ -101,10 +102,10 @@ const forNode = {
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
 const productsOf = (root) => [
-  { output: 'worker.js', entry: 'src/local/worker/main.ts', options: forWorkerd, assemble: shortenVariables },
+  { output: 'worker.js', entry: 'src/local/worker/main.ts', ...workerdScript },
   // Named as text, which is how the Worker imports it.
-  { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', options: forWorkerd, assemble: shortenVariables },
-  { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd, assemble: shortenVariables },
+  { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', ...workerdScript },
+  { output: 'replica.js', entry: 'durable-objects/main.ts', ...workerdScript },
   { output: 'local.mjs', entry: 'src/cli/main.ts', options: forNode },
   // Every start creates certificates, and the library's many files load faster from the bundle.
   {
