@@ -51,8 +51,14 @@ test('400 equal watches resume with at most 25 calls and dials', LONG, async () 
 
 test('of 8,000 watches at once, each opens or gets 429, and other requests are served meanwhile', LONG, async () => {
   const { rig, client, resourceVersion } = await deployed();
+  // Node.js closes a connection on which more than 5,000 frames wait to be sent.
+  const second = new WatchClient(rig);
+  onTestFinished(() => second.close());
   const open = (node: number) =>
-    client.open('/api/v1/pods', `resourceVersion=${resourceVersion}&fieldSelector=spec.nodeName%3Dnode-${node}`);
+    (node % 2 === 0 ? client : second).open(
+      '/api/v1/pods',
+      `resourceVersion=${resourceVersion}&fieldSelector=spec.nodeName%3Dnode-${node}`,
+    );
   const storm = async () => {
     const opening = Promise.all(Array.from({ length: 8_000 }, (_, node) => open(node)));
     const others = [];
