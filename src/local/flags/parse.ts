@@ -39,7 +39,8 @@ export function parseFlags(args: readonly string[]): ParsedFlags {
   const { flags, others } = splitArguments(args);
   const unknown = others.find((arg) => arg !== '' && arg !== '--');
   if (unknown === undefined) return readFlags(flags);
-  const word = unknown.replace(/(?<=.)=.*/s, '');
+  // A stray URL's credentials and an unknown flag's value may be secret.
+  const word = unknown.replace(/^[^-].*@/s, '…@').replace(/(?<=.)=.*/s, '');
   const known = [...flagTable.keys(), 'help', 'help-all'].map((name) => `--${name}`);
   throw new UsageError(
     `Unknown argument ${word}: npm start -- --help-all (or gunwale start --help-all) lists the flags.${didYouMean(word, known)}`,

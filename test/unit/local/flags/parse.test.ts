@@ -49,6 +49,7 @@ test.each([
   ['--allow-privileged=', '"" for --allow-privileged'],
   ['--allow-privileged no', 'Unknown argument no:'],
   ['--password=secret', 'Unknown argument --password:'],
+  ['--node-registry= https://user:a=secret@r.test', 'Unknown argument …@r.test:'],
   ['--event-ttl', 'needs a value'],
   ['--event-ttl=5', '"5" for --event-ttl'],
   ['--event-ttl=1w', 'must be a duration'],
