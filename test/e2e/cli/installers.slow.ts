@@ -100,6 +100,8 @@ test('a clone runs `npx wrangler` on Node.js 20', async () => {
   await outputOf(launch(['npm', 'ci'], clone, env));
   const wrangler = launch(['sh', projectFile('test/runner/network.sh'), 'npx', 'wrangler', '--version'], clone, env);
   expect(await outputOf(wrangler)).toMatch(/^4\.\d+/m);
+  const running = await outputOf(launch(['npx', 'node', '--print', 'process.execPath'], clone, env));
+  expect(running, 'a path that `npm ci` keeps').toContain(join(clone, 'build'));
 });
 
 test('without install scripts, gunwale/testing fetches a newer Node.js below 20.18', async () => {
