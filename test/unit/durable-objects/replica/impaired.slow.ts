@@ -121,7 +121,8 @@ test('leadership returns to the first location only once that is near again', as
   await leaderAfter(3);
   regions.objects.transit = (from, to) => (from !== to && [from, to].includes(1) ? sleep(600) : transit!(from, to));
   regions.objects.get(1)!.unreachable = false;
-  expect([2, 3]).toContain(await leaderAfter(20));
+  // Every second, because a slow leader would soon be replaced again.
+  for (let i = 0; i < 20; i++) expect([2, 3]).toContain(await leaderAfter(1));
   regions.objects.transit = transit;
   expect(await leaderAfter(10)).toBe(1);
 });
