@@ -1,21 +1,20 @@
 // @ts-check
 // npm's `postinstall` script. Gunwale works without it, so a failure is only a warning.
 
-import { existsSync, linkSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isCheckout, root } from './launch.mjs';
-import { isWindows } from './platform/system.mjs';
+import { linkProgram } from './platform/system.mjs';
 import { findNode, installNode, isCurrentNode, nodeInCache, nodeInPackage } from './private-node.mjs';
 
 /**
- * Makes `npx wrangler` and `npx vitest` in a checkout use the private Node.js. A symbolic link gives a process a
- * path that outlasts `npm ci`, but Windows restricts those.
+ * Makes `npx wrangler` and `npx vitest` in a checkout use the private Node.js.
  * @param {string} node
  */
 function linkForNpx(node) {
   const link = join(root, 'node_modules/.bin', basename(node));
   rmSync(link, { force: true });
-  (isWindows ? linkSync : symlinkSync)(node, link);
+  linkProgram(node, link);
 }
 
 try {

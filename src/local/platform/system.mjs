@@ -3,6 +3,7 @@
 // so it is JavaScript and imports no package.
 
 import { spawn, spawnSync } from 'node:child_process';
+import { linkSync, symlinkSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
@@ -14,6 +15,12 @@ export const NODE_PACKAGE = {
   name: `node-${isWindows ? 'win' : process.platform}-${process.arch}`.replace('darwin-arm64', 'bin-$&'),
   binary: isWindows ? 'bin/node.exe' : 'bin/node',
 };
+
+/**
+ * Through a symbolic link, a process keeps a valid path when the link is removed. Windows restricts those links.
+ * @type {(program: string, link: string) => void}
+ */
+export const linkProgram = isWindows ? linkSync : symlinkSync;
 
 /** @returns {string} */
 export const userCacheFolder = () =>
