@@ -10,6 +10,20 @@ export const guards: Guard[] = [
     test: 'test/unit/cli/habits.test.ts > a suggestion follows > a stray argument is counted, and not printed',
   },
   {
+    guard: "a stray URL's credentials are not printed",
+    file: 'src/local/flags/parse.ts',
+    find: ".replace(/^[^-].*@/s, '…@')",
+    replace: '',
+    test: 'test/unit/local/flags/parse.test.ts > --node-registry= https://user:a=secret@r.test is refused',
+  },
+  {
+    guard: "an unknown flag's value is not printed",
+    file: 'src/local/flags/parse.ts',
+    find: ".replace(/(?<=.)=.*/s, '')",
+    replace: '',
+    test: 'test/unit/local/flags/parse.test.ts > --password=secret is refused',
+  },
+  {
     guard: 'a temporary folder, which may hold secrets, is removed completely',
     file: 'src/local/platform/files.ts',
     find: 'attempts < REMOVE_ATTEMPTS',
