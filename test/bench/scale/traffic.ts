@@ -23,8 +23,12 @@ const ATTEMPTS = 10;
 const WATCH_SECONDS = 300;
 const WATCH_LIST = 'sendInitialEvents=true&resourceVersionMatch=NotOlderThan';
 
+/** Whether a busy Raft group may delay the call, so that it shares a log entry with another. */
+const mayBeHeld = (method: string, path: string): boolean =>
+  method !== 'GET' && (path.includes('/leases') || path.endsWith('/events') || path.endsWith('/status'));
+
 export class Traffic {
-  /** By kind of call, retries included. */
+  /** By kind of call, retries included. The calls that are never held also count in their own kind. */
   readonly latencies = new Map<string, number[]>();
   /** Retries by their cause, and the watches that were opened. */
   readonly counts = new Map<string, number>();
@@ -57,6 +61,7 @@ export class Traffic {
       const response = await text(stream).catch(() => undefined);
       if (response !== undefined && (status < 300 || status === 404 || status === 409)) {
         this.time(path.includes('/leases') ? 'lease calls' : 'other calls', startedAt);
+        if (!mayBeHeld(method, path)) this.time('calls that are never held', startedAt);
         return status < 300 ? JSON.parse(response) : undefined;
       }
       if (attempt === ATTEMPTS || (status >= 400 && status < 500 && status !== 429))
