@@ -84,7 +84,7 @@ describe('the cost estimate', () => {
     })),
   });
 
-  // What `npm run bench:cost` counts on the edge rig: docs/performance.md.
+  // Replicas of older releases report no counts. The dollars are what `npm run bench:cost` counted for such replicas.
   test.each([
     [78, 1, 11],
     [78, 3, 27],
