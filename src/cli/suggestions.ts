@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import { closest, didYouMean, suggestion } from '../local/suggest.ts';
+import { printableArgument } from '../local/usage.ts';
 
 const childrenOf = (command: Command): Command[] => command.createHelp().visibleCommands(command);
 export const pathOf = (command: Command): string =>
@@ -24,11 +25,12 @@ function commandHint(parent: Command, word: string, next = ''): string {
 }
 
 function improved(command: Command, message: string): string {
-  // A stray argument or an unknown option's value may be a secret.
+  // A stray argument may be a secret.
   const excess = /^too many arguments.*? but got \d+(?=: )/s.exec(message)?.[0];
   if (excess !== undefined) return `${excess}.`;
-  const option = /^unknown option '([^=]*)(?:=.*)?'$/s.exec(message)?.[1];
-  if (option !== undefined) {
+  const unknown = /^unknown option '(.*)'$/s.exec(message)?.[1];
+  if (unknown !== undefined) {
+    const option = printableArgument(unknown);
     const known = command
       .createHelp()
       .visibleOptions(command)
@@ -52,7 +54,7 @@ export function addSuggestions(command: Command): void {
     const parsed = parse(args);
     const [word, next] = parsed.operands.slice(parsed.operands[0] === 'help' ? 1 : 0);
     if (word !== undefined && word !== 'help' && !command.commands.some((child) => child.name() === word))
-      command.error(`unknown command '${word}'.${commandHint(command, word, next)}`);
+      command.error(`unknown command '${printableArgument(word)}'.${commandHint(command, word, next)}`);
     return parsed;
   };
   for (const child of command.commands) addSuggestions(child);

@@ -12,3 +12,13 @@ export const commandName = (): string =>
 
 /** Progress and hints go to stderr, so that stdout holds only results. */
 export const say = (line: string): void => void process.stderr.write(`${line}\n`);
+
+/**
+ * An argument that no parser accepted, as an error may print it. A URL's credentials and a flag's value may be secret.
+ * The value follows `=`, or a space where both were passed as one argument.
+ */
+export const printableArgument = (arg: string): string =>
+  arg
+    .replace(/^[^-].*@/s, '…@')
+    .replace(/(?<=.)=.*/s, '')
+    .replace(/(?<=\S)\s.*/s, ' …');

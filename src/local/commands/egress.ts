@@ -7,6 +7,7 @@ import { pairOf } from '../flags/readers/identity.ts';
 import { UsageError } from '../options.ts';
 import { STOP_SIGNALS } from '../process/signals.ts';
 import { didYouMean } from '../suggest.ts';
+import { printableArgument } from '../usage.ts';
 
 const DEFAULT_PORT = '8790';
 /** A key that could be guessed would open the network to everyone. */
@@ -56,7 +57,7 @@ function flagsIn(args: string[]) {
     return parseArgs({ args, options: FLAGS }).values;
   } catch (error) {
     const known = Object.keys(FLAGS).map((name) => `--${name}`);
-    const unknown = args.map((arg) => arg.split('=')[0]!).find((arg) => arg.startsWith('-') && !known.includes(arg));
+    const unknown = args.map(printableArgument).find((arg) => arg.startsWith('-') && !known.includes(arg));
     const reason = unknown ? `Unknown argument ${unknown}.${didYouMean(unknown, known)}` : (error as Error).message;
     throw new UsageError(`${reason}\n${USAGE}`);
   }

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { didYouMean, sentence } from '../suggest.ts';
-import { UsageError } from '../usage.ts';
+import { printableArgument, UsageError } from '../usage.ts';
 import { correctionsOf } from './corrections.ts';
 import { type Occurrence, withFallbacks } from './fallbacks.ts';
 import { defaultOf, type Flag, type ParsedFlags } from './group.ts';
@@ -39,8 +39,7 @@ export function parseFlags(args: readonly string[]): ParsedFlags {
   const { flags, others } = splitArguments(args);
   const unknown = others.find((arg) => arg !== '' && arg !== '--');
   if (unknown === undefined) return readFlags(flags);
-  // A stray URL's credentials and an unknown flag's value may be secret.
-  const word = unknown.replace(/^[^-].*@/s, '…@').replace(/(?<=.)=.*/s, '');
+  const word = printableArgument(unknown);
   const known = [...flagTable.keys(), 'help', 'help-all'].map((name) => `--${name}`);
   throw new UsageError(
     `Unknown argument ${word}: npm start -- --help-all (or gunwale start --help-all) lists the flags.${didYouMean(word, known)}`,

@@ -6,6 +6,7 @@ import { createProgram } from '../../../src/cli/program.ts';
 import { printAs } from '../../../src/cli/shared/output.ts';
 import { standaloneProgram } from '../../../src/cli/standalone-program.ts';
 import { pathOf } from '../../../src/cli/suggestions.ts';
+import { egress } from '../../../src/local/commands/egress.ts';
 import { parseFlags } from '../../../src/local/flags/parse.ts';
 import { acceptingRelease } from '../../../src/local/flags/release-check.ts';
 import { flagTable } from '../../../src/local/flags/table.ts';
@@ -100,11 +101,24 @@ describe('a suggestion follows', () => {
     );
   });
 
+  test('an option and its value in one argument, and the value is not printed', async () => {
+    expect(await printed(['agent', '--server=https://a.test', '--token secret'])).toBe(
+      "gunwale: unknown option '--token …'. Did you mean --token?\n",
+    );
+    expect(await printed(['agent --token secret'])).toBe("gunwale: unknown command 'agent …'.\n");
+    await expect(egress(['--key-file secret'])).rejects.toThrow(
+      'Unknown argument --key-file …. Did you mean --key-file?',
+    );
+  });
+
   test('each mistyped flag of the server', () => {
     for (const name of [...flagTable.keys()].filter(({ length }) => length > 1))
       expect(() => parseFlags([`--${name[0]}${name}=secret`])).toThrow(
         new RegExp(`^(?!.*secret).*Did you mean --${name}\\?$`),
       );
+    expect(() => parseFlags(['--node-registry https://user:secret@r.test'])).toThrow(
+      /^Unknown argument --node-registry …: .* Did you mean --node-registry\?$/,
+    );
   });
 
   test.each([

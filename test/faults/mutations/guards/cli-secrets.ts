@@ -11,17 +11,24 @@ export const guards: Guard[] = [
   },
   {
     guard: "a stray URL's credentials are not printed",
-    file: 'src/local/flags/parse.ts',
+    file: 'src/local/usage.ts',
     find: ".replace(/^[^-].*@/s, '…@')",
     replace: '',
     test: 'test/unit/local/flags/parse.test.ts > --node-registry= https://user:a=secret@r.test is refused',
   },
   {
     guard: "an unknown flag's value is not printed",
-    file: 'src/local/flags/parse.ts',
+    file: 'src/local/usage.ts',
     find: ".replace(/(?<=.)=.*/s, '')",
     replace: '',
     test: 'test/unit/local/flags/parse.test.ts > --password=secret is refused',
+  },
+  {
+    guard: 'a value that shares an argument with its flag is not printed',
+    file: 'src/local/usage.ts',
+    find: ".replace(/(?<=\\S)\\s.*/s, ' …')",
+    replace: '',
+    test: 'test/unit/cli/habits.test.ts > a suggestion follows > an option and its value in one argument, and the value is not printed',
   },
   {
     guard: 'a temporary folder, which may hold secrets, is removed completely',
