@@ -18,4 +18,9 @@ export class TokenBucket {
     this.#emptyAt = next;
     return true;
   }
+
+  /** Call it after {@link take} has failed. At least 1. */
+  msUntilToken(now: number): number {
+    return Math.max(1, Math.ceil(this.#emptyAt + this.#intervalMs - now));
+  }
 }

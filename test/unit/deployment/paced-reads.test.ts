@@ -42,3 +42,35 @@ test('a waiter reads for itself when the request that read for it was cancelled'
   await vi.runAllTimersAsync();
   expect(await last).toBe(11);
 });
+
+test('a caller sets two timers while it waits for a slow read, and is woken by the result', async () => {
+  const slow = Promise.withResolvers<void>();
+  const reads = new PacedReads((keys: number[]) => slow.promise.then(() => keys));
+  const timers = vi.fn(setTimeout);
+  vi.stubGlobal('setTimeout', timers);
+  const results = Promise.all(range(400).map((key) => reads.read(key)));
+  await vi.advanceTimersByTimeAsync(2_500);
+  slow.resolve();
+  expect(await results).toEqual(range(400));
+  expect(timers.mock.calls.length).toBeLessThanOrEqual(2 * 400);
+  expect(vi.getTimerCount()).toBe(0);
+  vi.unstubAllGlobals();
+});
+
+test('a refund serves those that wait at once', async () => {
+  const reads = new PacedReads(async (keys: number[]) => keys);
+  const results = Promise.all(range(20).map((key) => reads.read(key)));
+  reads.refund();
+  expect(await results).toEqual(range(20));
+});
+
+test('a caller whose shared reads never end gets 429 after 20 s', async () => {
+  const reads = new PacedReads<number, never>(() => new Promise(() => {}));
+  const outcomes = range(100).map((key) => reads.read(key).catch((error) => [error.status.code, Date.now()]));
+  const startedAt = Date.now();
+  await vi.runAllTimersAsync();
+  const [code, at] = await outcomes.at(-1)!;
+  expect(code).toBe(429);
+  expect(at - startedAt).toBeGreaterThanOrEqual(20_000);
+  expect(at - startedAt).toBeLessThanOrEqual(23_000);
+});
