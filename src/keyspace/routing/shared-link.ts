@@ -2,16 +2,44 @@ import { channelTo, type ReplicaLink } from '../../protocol/groups/address.ts';
 import type { Channel, Keep } from '../../protocol/wire/channel.ts';
 import { OPERATIONS, operationNamed, responseTo } from '../../protocol/wire/operations.ts';
 import { BurstDetector } from '../../util/burst-detector.ts';
+import { elapsedSince } from '../../util/elapsed.ts';
 
 /** An open socket keeps the replica awake, which costs more than calls below this rate do. */
 const BUSY = { count: 12, ms: 3_000 };
-/** Every watch that opens confirms the policy. While this many plain calls do that, further ones wait for the socket. */
+/**
+ * While this many plain calls are in flight, further ones wait for the socket. A replica works on a call even after its caller
+ * has timed out, so unbounded retries would keep a slow replica too busy to accept a socket.
+ */
+const PLAIN_CALLS = 16;
+/** Every watch that opens confirms the policy, so those calls have a lower bound of their own. */
 const PLAIN_CONFIRMATIONS = 4;
 const CONFIRMATIONS = [OPERATIONS.policy.name, OPERATIONS.nearbyPolicy.name];
 
+/** Counts calls in flight. Each lapses after its timeout, because a cancelled request never ends its own. */
+class CallLimit {
+  readonly #most: number;
+  readonly #calls = new Set<{ startedAt: number; timeoutMs: number }>();
+
+  constructor(most: number) {
+    this.#most = most;
+  }
+
+  get isReached(): boolean {
+    if (this.#calls.size < this.#most) return false;
+    for (const call of this.#calls) if (elapsedSince(call.startedAt) >= call.timeoutMs) this.#calls.delete(call);
+    return this.#calls.size >= this.#most;
+  }
+
+  count<T>(response: Promise<T>, timeoutMs: number): Promise<T> {
+    const call = { startedAt: Date.now(), timeoutMs };
+    this.#calls.add(call);
+    return response.finally(() => this.#calls.delete(call));
+  }
+}
+
 /**
  * An isolate's calls to one replica. Under load they share a socket, whose messages are billed at a twentieth of a request.
- * While none is open they go as plain calls, so that nobody waits for a handshake.
+ * While none is open a few go as plain calls, so that nobody waits for a handshake.
  */
 export class SharedLink implements ReplicaLink {
   readonly #direct: () => ReplicaLink;
@@ -19,9 +47,8 @@ export class SharedLink implements ReplicaLink {
   /** Passive lists come by the dozen. Those of one microtask share a call. */
   #batch: { bodies: Uint8Array[]; responses: Promise<readonly Uint8Array[]> } | undefined;
   readonly #calls = new BurstDetector(BUSY);
-  #runEndsAt = 0;
-  /** Those of the current run of calls. A cancelled request never ends its own. */
-  #confirmations = { count: 0 };
+  readonly #plainCalls = new CallLimit(PLAIN_CALLS);
+  readonly #confirmations = new CallLimit(PLAIN_CONFIRMATIONS);
 
   constructor(direct: () => ReplicaLink, keep: Keep) {
     this.#direct = direct;
@@ -33,28 +60,17 @@ export class SharedLink implements ReplicaLink {
   }
 
   call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const now = Date.now();
-    const passive = operationNamed(operation)?.isPassive;
-    if (!passive) {
-      if (this.#calls.note(now)) this.#channel.connect();
-      else if (this.#channel.isOpen && this.#confirmations.count < PLAIN_CONFIRMATIONS) this.#channel.rest();
+    if (!operationNamed(operation)?.isPassive) {
+      if (this.#calls.note(Date.now())) this.#channel.connect();
+      else if (this.#channel.isOpen && !this.#confirmations.isReached && !this.#plainCalls.isReached)
+        this.#channel.rest();
     }
-    if (now >= this.#runEndsAt) this.#confirmations = { count: 0 };
-    if (!passive) this.#runEndsAt = now + BUSY.ms;
-    if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
-    if (CONFIRMATIONS.includes(operation)) return this.#confirm(operation, body, timeoutMs);
-    return operation === OPERATIONS.passiveList.name
-      ? this.#list(body, timeoutMs)
-      : this.#direct().call(operation, body, timeoutMs);
-  }
-
-  #confirm(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const running = this.#confirmations;
-    if (running.count >= PLAIN_CONFIRMATIONS) return this.#channel.call(operation, body, timeoutMs);
-    running.count++;
-    return this.#direct()
-      .call(operation, body, timeoutMs)
-      .finally(() => running.count--);
+    const isConfirmation = CONFIRMATIONS.includes(operation);
+    if (this.#channel.isOpen || this.#plainCalls.isReached || (isConfirmation && this.#confirmations.isReached))
+      return this.#channel.call(operation, body, timeoutMs);
+    if (operation === OPERATIONS.passiveList.name) return this.#list(body, timeoutMs);
+    const response = this.#plainCalls.count(this.#direct().call(operation, body, timeoutMs), timeoutMs);
+    return isConfirmation ? this.#confirmations.count(response, timeoutMs) : response;
   }
 
   async #list(body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

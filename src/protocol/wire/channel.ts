@@ -58,13 +58,15 @@ export class Channel {
     if (this.#ending !== undefined && this.#connection?.isOpen) this.#leave(this.#ending);
     const connection = this.#ending ?? this.#connection ?? this.#connect();
     const { id, response } = connection.call(operation, body);
+    const { frames } = connection;
     try {
       // A timer per call is costly, but the runtime cancels a request as hung if it waits only for a promise that
       // another request settles.
       return await within(timeoutMs, response);
     } catch (error) {
       connection.abandon(id);
-      this.#leave(connection); // it may be dead: the next call tries another
+      // A silent connection may be dead. One that only is slow must stay, because a new one would be slower still.
+      if (connection.frames === frames) this.#leave(connection);
       throw error;
     }
   }
@@ -97,6 +99,8 @@ class Connection {
   #retired = false;
   #lost = false;
   isOpen = false;
+  /** How many it has received. */
+  frames = 0;
   /** From this time on, a call may be the last that it can carry. */
   renewAt: number = Number.POSITIVE_INFINITY;
 
@@ -164,6 +168,7 @@ class Connection {
   }
 
   #received(frame: Uint8Array): void {
+    this.frames++;
     const reader = new Reader(frame);
     while (!reader.done) {
       const id = reader.varint();

@@ -113,3 +113,22 @@ it('a burst of policy confirmations waits for the socket after four plain calls'
   expect(await responses).toHaveLength(64);
   expect([replica.plainCalls, replica.sockets.length]).toEqual([4, 1]);
 });
+
+it('a slow replica gets 16 plain calls at a time, and the others wait for one socket', async () => {
+  const slow = { upgrade: replica.upgrade, call: vi.fn(() => new Promise<Uint8Array>(() => undefined)) };
+  link = new SharedLink(() => slow, vi.fn());
+  const responses = Array.from({ length: 400 }, (_, i) => link.call(i % 2 ? 'get' : 'peekget', BODY, 2_000));
+  await vi.advanceTimersByTimeAsync(HANDSHAKE_MS);
+  expect(await Promise.all(responses.slice(16))).toHaveLength(384);
+  expect([slow.call.mock.calls.length, replica.sockets.length]).toEqual([16, 1]);
+});
+
+it('plain calls of cancelled requests stop counting after their timeout', async () => {
+  const slow = { upgrade: replica.upgrade, call: vi.fn(() => new Promise<Uint8Array>(() => undefined)) };
+  link = new SharedLink(() => slow, vi.fn());
+  for (let i = 0; i < 16; i++) void link.call('peekget', BODY, 2_000);
+  await vi.advanceTimersByTimeAsync(2_000);
+  slow.call.mockImplementation(replica.call);
+  expect(await link.call('peekget', BODY, 2_000)).toEqual(BODY);
+  expect([replica.plainCalls, replica.sockets.length]).toEqual([1, 0]);
+});

@@ -150,6 +150,15 @@ it('tries another socket after a call that was not answered in time', async () =
   expect(sockets).toHaveLength(2);
 });
 
+it('keeps a socket that has responded to other calls while one timed out', async () => {
+  served = (operation, body) => (operation === 'slow' ? new Promise(() => undefined) : Promise.resolve(body));
+  const slow = call('slow').catch((error: Error) => error.message);
+  await call('get');
+  await vi.advanceTimersByTimeAsync(500);
+  expect([await slow, await call('get', 'x')]).toEqual(['timed out', 'x']);
+  expect(sockets.map(({ closed }) => closed)).toEqual([false]);
+});
+
 it('closes a socket whose only call timed out', async () => {
   served = () => new Promise(() => undefined);
   await Promise.all([expect(call('get')).rejects.toThrow('timed out'), vi.advanceTimersByTimeAsync(500)]);
