@@ -88,8 +88,15 @@ export async function fill(rig: Rig, sizes: Sizes): Promise<void> {
   await bulkLoad(rig, objectsOf(await templatesOf(rig), sizes));
 }
 
-/** Fills the cluster, unless an earlier run did. Throws if that run had other sizes. */
+const spentMarker = (rig: Rig): string => join(rig.data, 'spent');
+
+/** Call it before deleting objects that a later run would need. */
+export const markSpent = (rig: Rig): void => writeFileSync(spentMarker(rig), '');
+
+/** Fills the cluster, unless an earlier run did. Throws if that run had other sizes, or deleted nodes. */
 export async function ensureFilled(rig: Rig, sizes: object, store: () => Promise<void>): Promise<void> {
+  if (existsSync(spentMarker(rig)))
+    throw new Error(`The phase "loss" has deleted nodes in ${rig.data}: pass another --data.`);
   const file = join(rig.data, 'scale.json');
   if (existsSync(file)) {
     const earlier = JSON.parse(readFileSync(file, 'utf8')) as { sizes: object; complete: boolean };

@@ -123,7 +123,7 @@ export class Kubelet {
     if (known !== undefined) this.#lease = await this.#call('PUT', `${LEASES}/${this.name}`, { ...known, spec });
     else {
       const node = await this.#call('GET', `/api/v1/nodes/${this.name}`);
-      if (node === undefined) throw new Error('A node is missing. The phase "loss" deletes some: use a new --data.');
+      if (node === undefined) throw new Error(`${this.name} is missing.`);
       const ownerReferences = [{ apiVersion: 'v1', kind: 'Node', name: this.name, uid: node.metadata.uid }];
       this.#lease = await this.#call('POST', LEASES, { metadata: { name: this.name, ownerReferences }, spec });
     }

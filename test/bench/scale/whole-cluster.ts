@@ -5,7 +5,7 @@ import { at, condition, objects } from '../../../src/machinery/api/fields.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import type { Rig } from '../../edge/rig/rig.ts';
 import { createCluster, openCluster, type RigCluster, updateCluster } from '../../edge/rig/support/tenants.ts';
-import { ensureFilled } from './cluster.ts';
+import { ensureFilled, markSpent } from './cluster.ts';
 import { Kubelet, nodeName, nodeToken } from './kubelet.ts';
 import { appCount, appOf, type Population, podSpec, populate, REPLICAS, until } from './population.ts';
 import { failures, printMemory, printP99, printTime, REQUEST_TARGET_MS } from './report.ts';
@@ -139,6 +139,7 @@ class Run {
 
   /** Evictions take ten seconds a node, as upstream. So the Nodes are deleted instead, as by a cloud's node controller. */
   async recovery(): Promise<void> {
+    markSpent(this.#rig);
     const [startedAt, missing] = [performance.now(), appCount(this.#options) * REPLICAS - this.#running];
     await Promise.all(this.#lost.map(({ name }) => this.#traffic.call(this.#user, 'DELETE', `/api/v1/nodes/${name}`)));
     const detail = `${missing} pods of ${this.#lost.length} nodes`;
