@@ -15,10 +15,11 @@ export const say = (line: string): void => void process.stderr.write(`${line}\n`
 
 /**
  * An argument that no parser accepted, as an error may print it. A URL's credentials and a flag's value may be secret.
- * The value follows `=`, or a space where both were passed as one argument.
+ * The value follows `=`, or a space where both were passed as one argument. An `@` after those may be part of it.
  */
 export const printableArgument = (arg: string): string =>
   arg
+    .replace(/^(?!-)[^\s=]*[\s=][^@]*@.*/s, '…')
     .replace(/^[^-].*@/s, '…@')
     .replace(/(?<=.)=.*/s, '')
     .replace(/(?<=\S)\s.*/s, ' …');

@@ -24,6 +24,13 @@ export const guards: Guard[] = [
     test: 'test/unit/local/flags/parse.test.ts > --password=secret is refused',
   },
   {
+    guard: 'the rest of a value after an @ is not printed',
+    file: 'src/local/usage.ts',
+    find: ".replace(/^(?!-)[^\\s=]*[\\s=][^@]*@.*/s, '…')",
+    replace: '',
+    test: 'test/unit/cli/habits.test.ts > a suggestion follows > an option and its value in one argument, and the value is not printed',
+  },
+  {
     guard: 'a value that shares an argument with its flag is not printed',
     file: 'src/local/usage.ts',
     find: ".replace(/(?<=\\S)\\s.*/s, ' …')",
