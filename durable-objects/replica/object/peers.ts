@@ -152,7 +152,13 @@ export class Peers {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
       const dial = () => this.#request(id, DIAL_MS, dialCalls);
-      const channel = new Channel({ dial, keep: this.#waitUntil, idleMs: IDLE_MS, lifeMs: Number.POSITIVE_INFINITY });
+      const channel = new Channel({
+        dial,
+        dialMs: DIAL_MS,
+        keep: this.#waitUntil,
+        idleMs: IDLE_MS,
+        lifeMs: Number.POSITIVE_INFINITY,
+      });
       peer = { channel, failing: false, called: false, frames: 0, overload: undefined };
       this.#peers.set(id, peer);
     }

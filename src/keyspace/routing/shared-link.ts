@@ -69,14 +69,18 @@ export class SharedLink implements ReplicaLink {
     if (this.#channel.isOpen || this.#plainCalls.isReached || (isConfirmation && this.#confirmations.isReached))
       return this.#channel.call(operation, body, timeoutMs);
     if (operation === OPERATIONS.passiveList.name) return this.#list(body, timeoutMs);
-    const response = this.#plainCalls.count(this.#direct().call(operation, body, timeoutMs), timeoutMs);
+    const response = this.#plain(operation, body, timeoutMs);
     return isConfirmation ? this.#confirmations.count(response, timeoutMs) : response;
+  }
+
+  #plain(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#plainCalls.count(this.#direct().call(operation, body, timeoutMs), timeoutMs);
   }
 
   async #list(body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     this.#batch ??= { bodies: [], responses: Promise.resolve().then(() => this.#sendBatch(timeoutMs)) };
     const index = this.#batch.bodies.push(body) - 1;
-    return (await this.#batch.responses)[index] ?? this.#direct().call(OPERATIONS.passiveList.name, body, timeoutMs);
+    return (await this.#batch.responses)[index] ?? this.#plain(OPERATIONS.passiveList.name, body, timeoutMs);
   }
 
   async #sendBatch(timeoutMs: number): Promise<readonly Uint8Array[]> {
@@ -84,7 +88,7 @@ export class SharedLink implements ReplicaLink {
     this.#batch = undefined;
     if (bodies.length === 1) return [];
     const operation = OPERATIONS.passiveLists;
-    const response = await this.#direct().call(operation.name, operation.request.encode(bodies), timeoutMs);
+    const response = await this.#plain(operation.name, operation.request.encode(bodies), timeoutMs);
     const { status, result } = responseTo(operation, response);
     // A replica of an earlier release calls the batch malformed.
     return status === 'ok' ? result() : status === 'malformed' ? [] : bodies.map(() => response);

@@ -8,7 +8,9 @@ import { deployedPlacement, type Location, locationOf, placementOf, tenantObject
 
 /** How long a replica may take to open a connection. */
 export const DIAL_MS = 2_000;
-/** The runtime's retries outlast that time. Without them the caller sees a failure at once, and tries another replica. */
+/** Calls wait for an isolate's connection and fail with its dial, so that has as long as a call between regions. */
+const SHARED_DIAL_MS = 4_000;
+/** The runtime's retries outlast those times. Without them the caller sees a failure at once, and tries another replica. */
 const NO_RETRIES = { maxRetries: 0 };
 
 /** Name of a replica's Durable Object: a permanent id. */
@@ -100,14 +102,14 @@ export function linkTo(
 
 /** Calls to a replica over one connection. `link` is called for each new connection. */
 export function channelTo(link: () => ReplicaLink, keep: Keep): Channel {
-  return new Channel({ dial: () => dialCalls(link()), keep });
+  return new Channel({ dial: () => dialCalls(link(), SHARED_DIAL_MS), dialMs: SHARED_DIAL_MS, keep });
 }
 
 /** Opens the socket of a {@link Channel}. */
-export async function dialCalls(link: ReplicaLink): Promise<WebSocket> {
+export async function dialCalls(link: ReplicaLink, timeoutMs: number = DIAL_MS): Promise<WebSocket> {
   const abort = new AbortController();
   const upgrade = link.upgrade('calls', abort.signal);
-  const response = await within(DIAL_MS, upgrade).catch((error) => {
+  const response = await within(timeoutMs, upgrade).catch((error) => {
     // Only on failure: the signal would also end a socket that opened. A pending dial may hold one of six connections.
     abort.abort();
     // A socket that opens after the timeout would keep the replica in memory.

@@ -3,6 +3,7 @@
  * A frame holds any number of calls (`id, operation, body`) or responses (`id, 1, body`, or `id, 0, flags` on an
  * error).
  */
+import { elapsedSince } from '../../util/elapsed.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { isOverloaded, isRetryable, logPlatformError } from '../platform-errors.ts';
 import { within } from '../within.ts';
@@ -21,6 +22,8 @@ export type Keep = (work: Promise<void>) => void;
 export interface ChannelEnds {
   /** Opens the socket; called in the request that carries the connection. */
   dial(): Promise<WebSocket>;
+  /** The time within which `dial` ends, unless its request is cancelled. */
+  dialMs: number;
   keep: Keep;
   /** Overrides for a Durable Object, whose sockets outlive its requests. */
   idleMs?: number;
@@ -58,15 +61,20 @@ export class Channel {
     if (this.#ending !== undefined && this.#connection?.isOpen) this.#leave(this.#ending);
     const connection = this.#ending ?? this.#connection ?? this.#connect();
     const { id, response } = connection.call(operation, body);
-    const { frames } = connection;
+    const { framesReceived } = connection;
     try {
       // A timer per call is costly, but the runtime cancels a request as hung if it waits only for a promise that
       // another request settles.
       return await within(timeoutMs, response);
     } catch (error) {
-      connection.abandon(id);
-      // A silent connection may be dead. One that only is slow must stay, because a new one would be slower still.
-      if (connection.frames === frames) this.#leave(connection);
+      const timedOut = connection.abandon(id);
+      // A connection that is only slow must stay, because a new one would be slower still.
+      const { dialledAt, openedAt } = connection;
+      const isAlive =
+        openedAt === undefined
+          ? elapsedSince(dialledAt) <= this.#ends.dialMs
+          : connection.framesReceived > framesReceived || elapsedSince(openedAt) < timeoutMs / 2;
+      if (!timedOut || !isAlive) this.#leave(connection);
       throw error;
     }
   }
@@ -93,33 +101,36 @@ export class Channel {
 /** One socket, with the calls that wait for it or for their responses. */
 class Connection {
   readonly #waiting = new Map<number, PromiseWithResolvers<Uint8Array>>();
-  readonly #calls = new Frames();
+  readonly #unsent = new Map<number, { operation: string; body: Uint8Array }>();
   #last = 0;
   #wakeSender: (() => void) | undefined;
   #retired = false;
   #lost = false;
-  isOpen = false;
-  /** How many it has received. */
-  frames = 0;
+  readonly dialledAt: number = Date.now();
+  openedAt: number | undefined;
+  framesReceived = 0;
   /** From this time on, a call may be the last that it can carry. */
   renewAt: number = Number.POSITIVE_INFINITY;
+
+  get isOpen(): boolean {
+    return this.openedAt !== undefined;
+  }
 
   call(operation: string, body: Uint8Array): { id: number; response: Promise<Uint8Array> } {
     const response = settledElsewhere<Uint8Array>();
     const id = ++this.#last;
     this.#waiting.set(id, response);
-    this.#calls
-      .open(ENVELOPE + operation.length + body.length)
-      .varint(id)
-      .string(operation)
-      .bytes(body);
+    this.#unsent.set(id, { operation, body });
     this.#notify();
     return { id, response: response.promise };
   }
 
-  /** Stops waiting for a response, which would otherwise hold the socket open for good. */
-  abandon(id: number): void {
-    this.#waiting.delete(id);
+  /** Drops a call, which would otherwise be sent late or hold the socket open. Returns whether it was still waiting. */
+  abandon(id: number): boolean {
+    this.#unsent.delete(id);
+    const wasWaiting = this.#waiting.delete(id);
+    if (this.#retired) this.#notify();
+    return wasWaiting;
   }
 
   /** Closes the socket once the calls in flight have their responses. */
@@ -138,11 +149,11 @@ class Connection {
       socket.addEventListener('message', ({ data }) => this.#received(new Uint8Array(data as ArrayBuffer)));
       for (const end of ['close', 'error'] as const) socket.addEventListener(end, () => this.#lose());
       socket.accept();
-      this.isOpen = true;
+      this.openedAt = Date.now();
       while (!this.#lost && (!this.#retired || this.#waiting.size > 0)) {
         const wakeUp = settledElsewhere();
         this.#wakeSender = wakeUp.resolve;
-        for (const frame of this.#calls.take()) socket.send(frame);
+        for (const frame of this.#takeUnsent()) socket.send(frame);
         await wakeUp.promise;
       }
       socket.close(1000, 'done');
@@ -154,6 +165,18 @@ class Connection {
     idle();
     for (const { reject } of this.#waiting.values())
       reject(failure ?? flagged('the connection to the replica is lost', RETRYABLE));
+  }
+
+  #takeUnsent(): Uint8Array[] {
+    const frames = new Frames();
+    for (const [id, { operation, body }] of this.#unsent)
+      frames
+        .open(ENVELOPE + operation.length + body.length)
+        .varint(id)
+        .string(operation)
+        .bytes(body);
+    this.#unsent.clear();
+    return frames.take();
   }
 
   #notify(): void {
@@ -168,7 +191,7 @@ class Connection {
   }
 
   #received(frame: Uint8Array): void {
-    this.frames++;
+    this.framesReceived++;
     const reader = new Reader(frame);
     while (!reader.done) {
       const id = reader.varint();

@@ -26,6 +26,8 @@ class MockReplica {
   readonly sockets: End[] = [];
   plainCalls = 0;
   refusesSockets = false;
+  handshakeMs = HANDSHAKE_MS;
+  readonly overSockets: string[] = [];
 
   readonly call = async (): Promise<Uint8Array> => {
     this.plainCalls++;
@@ -33,12 +35,16 @@ class MockReplica {
   };
 
   readonly upgrade = async (): Promise<Response> => {
-    await new Promise((resolve) => setTimeout(resolve, HANDSHAKE_MS));
+    await new Promise((resolve) => setTimeout(resolve, this.handshakeMs));
     if (this.refusesSockets) throw new Error('refused');
     const [client, server] = [new End(), new End()];
     [client.other, server.other] = [server, client];
     this.sockets.push(client);
-    serveChannel(server as never, async (_, body) => body, vi.fn());
+    const serve = async (operation: string, body: Uint8Array): Promise<Uint8Array> => {
+      this.overSockets.push(operation);
+      return body;
+    };
+    serveChannel(server as never, serve, vi.fn());
     return { status: 101, webSocket: client } as never;
   };
 }
@@ -114,21 +120,44 @@ it('a burst of policy confirmations waits for the socket after four plain calls'
   expect([replica.plainCalls, replica.sockets.length]).toEqual([4, 1]);
 });
 
-it('a slow replica gets 16 plain calls at a time, and the others wait for one socket', async () => {
-  const slow = { upgrade: replica.upgrade, call: vi.fn(() => new Promise<Uint8Array>(() => undefined)) };
-  link = new SharedLink(() => slow, vi.fn());
-  const responses = Array.from({ length: 400 }, (_, i) => link.call(i % 2 ? 'get' : 'peekget', BODY, 2_000));
-  await vi.advanceTimersByTimeAsync(HANDSHAKE_MS);
-  expect(await Promise.all(responses.slice(16))).toHaveLength(384);
-  expect([slow.call.mock.calls.length, replica.sockets.length]).toEqual([16, 1]);
+/** Makes plain calls hang, as on an overloaded replica or in cancelled requests. */
+function hangPlainCalls() {
+  const call = vi.fn(() => new Promise<Uint8Array>(() => undefined));
+  link = new SharedLink(() => ({ upgrade: replica.upgrade, call }), vi.fn());
+  return call;
+}
+
+it.each(['get', 'peekget', 'peeklist'])(
+  'a slow replica gets 16 plain calls of %s at a time, and the others wait for one socket',
+  async (operation) => {
+    const plain = hangPlainCalls();
+    for (let i = 0; i < 400; i++) {
+      void link.call(operation, BODY, 2_000);
+      await vi.advanceTimersByTimeAsync(0);
+    }
+    await vi.advanceTimersByTimeAsync(HANDSHAKE_MS);
+    expect([plain.mock.calls.length, replica.overSockets.length, replica.sockets.length]).toEqual([16, 384, 1]);
+  },
+);
+
+it('a call that times out during a slow handshake is never sent, and the socket stays', async () => {
+  hangPlainCalls();
+  replica.handshakeMs = 2_500;
+  for (let i = 0; i < 16; i++) void link.call('peekget', BODY, 4_000);
+  const hasty = link.call('propose', BODY, 1_000).catch((error: Error) => error.message);
+  const patient = link.call('get', BODY, 4_000);
+  await vi.advanceTimersByTimeAsync(2_600);
+  expect([await hasty, await patient]).toEqual(['timed out', BODY]);
+  expect(await link.call('list', BODY, 4_000)).toEqual(BODY);
+  expect(replica.overSockets).toEqual(['get', 'list']);
+  expect(replica.sockets.map(({ closedAt }) => closedAt)).toEqual([undefined]);
 });
 
 it('plain calls of cancelled requests stop counting after their timeout', async () => {
-  const slow = { upgrade: replica.upgrade, call: vi.fn(() => new Promise<Uint8Array>(() => undefined)) };
-  link = new SharedLink(() => slow, vi.fn());
+  const plain = hangPlainCalls();
   for (let i = 0; i < 16; i++) void link.call('peekget', BODY, 2_000);
   await vi.advanceTimersByTimeAsync(2_000);
-  slow.call.mockImplementation(replica.call);
+  plain.mockImplementation(replica.call);
   expect(await link.call('peekget', BODY, 2_000)).toEqual(BODY);
   expect([replica.plainCalls, replica.sockets.length]).toEqual([1, 0]);
 });

@@ -52,6 +52,7 @@ beforeEach(() => {
       );
       return client as never;
     },
+    dialMs: 2_000,
     keep: (work) => kept.push(work),
   });
 });
@@ -159,6 +160,32 @@ it('keeps a socket that has responded to other calls while one timed out', async
   expect(sockets.map(({ closed }) => closed)).toEqual([false]);
 });
 
+it('closes a resting socket as soon as its last call times out', async () => {
+  served = (operation, body) => (operation === 'slow' ? new Promise(() => undefined) : Promise.resolve(body));
+  const slow = call('slow').catch((error: Error) => error.message);
+  await call('get');
+  channel.rest();
+  await vi.advanceTimersByTimeAsync(500);
+  expect([await slow, sockets[0]!.closed, vi.getTimerCount()]).toEqual(['timed out', true, 0]);
+});
+
+it('tries another socket after the replica has failed', async () => {
+  served = () => Promise.reject(Object.assign(new Error('reset'), { retryable: true }));
+  for (let i = 0; i < 2; i++) await expect(call('get')).rejects.toThrow('the replica failed');
+  expect(sockets).toHaveLength(2);
+});
+
+it('dials again when a dial outlasts its time, because its request was cancelled', async () => {
+  const dial = vi.fn(() => new Promise<never>(() => undefined));
+  channel = new Channel({ dial, dialMs: 2_000, keep: () => undefined });
+  const dials = [];
+  for (let i = 0; i < 4; i++) {
+    await Promise.all([expect(call('get', '', 800)).rejects.toThrow('timed out'), vi.advanceTimersByTimeAsync(800)]);
+    dials.push(dial.mock.calls.length);
+  }
+  expect(dials).toEqual([1, 1, 1, 2]);
+});
+
 it('closes a socket whose only call timed out', async () => {
   served = () => new Promise(() => undefined);
   await Promise.all([expect(call('get')).rejects.toThrow('timed out'), vi.advanceTimersByTimeAsync(500)]);
@@ -169,6 +196,6 @@ it.each(['overloaded', 'retryable'])('keeps the %s flag of a failed operation an
   const fail = () => Promise.reject(Object.assign(new Error('platform'), { [flag]: true }));
   served = fail;
   await expect(call('get')).rejects.toMatchObject({ overloaded: false, retryable: false, [flag]: true });
-  channel = new Channel({ dial: fail, keep: () => undefined });
+  channel = new Channel({ dial: fail, dialMs: 2_000, keep: () => undefined });
   await expect(call('get')).rejects.toMatchObject({ message: 'platform', [flag]: true });
 });
