@@ -1,41 +1,21 @@
 import { channelTo, type ReplicaLink } from '../../protocol/groups/address.ts';
 import type { Channel, Keep } from '../../protocol/wire/channel.ts';
 import { OPERATIONS, operationNamed, responseTo } from '../../protocol/wire/operations.ts';
+import { within } from '../../protocol/within.ts';
 import { BurstDetector } from '../../util/burst-detector.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
+import { CallLimit } from './call-limit.ts';
 
 /** An open socket keeps the replica awake, which costs more than calls below this rate do. */
 const BUSY = { count: 12, ms: 3_000 };
 /**
- * While this many plain calls are in flight, further ones wait for the socket. A replica works on a call even after its caller
- * has timed out, so unbounded retries would keep a slow replica too busy to accept a socket.
+ * While this many plain calls are in flight, further ones wait for the socket or for their turn. A replica works on a call even
+ * after its caller has timed out, so unbounded retries would keep a slow replica too busy to accept a socket.
  */
 const PLAIN_CALLS = 16;
-/** Every watch that opens confirms the policy, so those calls have a lower bound of their own. */
+/** Every watch that opens confirms the policy, so beyond this many of those calls, further ones wait for the socket alone. */
 const PLAIN_CONFIRMATIONS = 4;
 const CONFIRMATIONS = [OPERATIONS.policy.name, OPERATIONS.nearbyPolicy.name];
-
-/** Counts calls in flight. Each lapses after its timeout, because a cancelled request never ends its own. */
-class CallLimit {
-  readonly #most: number;
-  readonly #calls = new Set<{ startedAt: number; timeoutMs: number }>();
-
-  constructor(most: number) {
-    this.#most = most;
-  }
-
-  get isReached(): boolean {
-    if (this.#calls.size < this.#most) return false;
-    for (const call of this.#calls) if (elapsedSince(call.startedAt) >= call.timeoutMs) this.#calls.delete(call);
-    return this.#calls.size >= this.#most;
-  }
-
-  count<T>(response: Promise<T>, timeoutMs: number): Promise<T> {
-    const call = { startedAt: Date.now(), timeoutMs };
-    this.#calls.add(call);
-    return response.finally(() => this.#calls.delete(call));
-  }
-}
 
 /**
  * An isolate's calls to one replica. Under load they share a socket, whose messages are billed at a twentieth of a request.
@@ -52,7 +32,7 @@ export class SharedLink implements ReplicaLink {
 
   constructor(direct: () => ReplicaLink, keep: Keep) {
     this.#direct = direct;
-    this.#channel = channelTo(direct, keep);
+    this.#channel = channelTo(direct, keep, () => this.#plainCalls.wakeAll());
   }
 
   upgrade(operation: string, signal: AbortSignal): Promise<Response> {
@@ -66,7 +46,7 @@ export class SharedLink implements ReplicaLink {
         this.#channel.rest();
     }
     const isConfirmation = CONFIRMATIONS.includes(operation);
-    if (this.#channel.isOpen || this.#plainCalls.isReached || (isConfirmation && this.#confirmations.isReached))
+    if (this.#channel.isOpen || (isConfirmation && this.#confirmations.isReached))
       return this.#channel.call(operation, body, timeoutMs);
     if (operation === OPERATIONS.passiveList.name) return this.#list(body, timeoutMs);
     const response = this.#plain(operation, body, timeoutMs);
@@ -74,6 +54,22 @@ export class SharedLink implements ReplicaLink {
   }
 
   #plain(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#plainCalls.isReached
+      ? this.#queue(operation, body, timeoutMs)
+      : this.#send(operation, body, timeoutMs);
+  }
+
+  async #queue(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const startedAt = Date.now();
+    const leftMs = (): number => Math.max(0, timeoutMs - elapsedSince(startedAt));
+    this.#channel.connect();
+    while (!this.#channel.isOpen && this.#plainCalls.isReached) await this.#plainCalls.wait(leftMs());
+    if (this.#channel.isOpen) return this.#channel.call(operation, body, leftMs());
+    // It keeps its place for a whole timeout. Calls that are about to time out would otherwise pass in quick succession.
+    return within(leftMs(), this.#send(operation, body, timeoutMs));
+  }
+
+  #send(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return this.#plainCalls.count(this.#direct().call(operation, body, timeoutMs), timeoutMs);
   }
 

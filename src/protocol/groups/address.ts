@@ -8,7 +8,7 @@ import { deployedPlacement, type Location, locationOf, placementOf, tenantObject
 
 /** How long a replica may take to open a connection. */
 export const DIAL_MS = 2_000;
-/** Calls wait for an isolate's connection and fail with its dial, so that has as long as a call between regions. */
+/** Calls may wait for an isolate's connection, so its dial has as long as a call between regions. */
 const SHARED_DIAL_MS = 4_000;
 /** The runtime's retries outlast those times. Without them the caller sees a failure at once, and tries another replica. */
 const NO_RETRIES = { maxRetries: 0 };
@@ -101,8 +101,8 @@ export function linkTo(
 }
 
 /** Calls to a replica over one connection. `link` is called for each new connection. */
-export function channelTo(link: () => ReplicaLink, keep: Keep): Channel {
-  return new Channel({ dial: () => dialCalls(link(), SHARED_DIAL_MS), dialMs: SHARED_DIAL_MS, keep });
+export function channelTo(link: () => ReplicaLink, keep: Keep, opened: () => void): Channel {
+  return new Channel({ dial: () => dialCalls(link(), SHARED_DIAL_MS), dialMs: SHARED_DIAL_MS, keep, opened });
 }
 
 /** Opens the socket of a {@link Channel}. */

@@ -25,6 +25,8 @@ export interface ChannelEnds {
   /** The time within which `dial` ends, unless its request is cancelled. */
   dialMs: number;
   keep: Keep;
+  /** Called when a socket has opened. */
+  opened?: () => void;
   /** Overrides for a Durable Object, whose sockets outlive its requests. */
   idleMs?: number;
   lifeMs?: number;
@@ -52,7 +54,7 @@ export class Channel {
   /** Starts to connect, unless there is a connection that will still be there for the next call. */
   connect(): void {
     if (this.#connection?.isOpen && Date.now() >= this.#connection.renewAt) this.#ending = this.#connection;
-    else if (this.#connection !== undefined) return;
+    else if (this.#connection !== undefined && (this.#connection.isOpen || this.#isDialling(this.#connection))) return;
     this.#connect();
   }
 
@@ -69,10 +71,10 @@ export class Channel {
     } catch (error) {
       const timedOut = connection.abandon(id);
       // A connection that is only slow must stay, because a new one would be slower still.
-      const { dialledAt, openedAt } = connection;
+      const { openedAt } = connection;
       const isAlive =
         openedAt === undefined
-          ? elapsedSince(dialledAt) <= this.#ends.dialMs
+          ? this.#isDialling(connection)
           : connection.framesReceived > framesReceived || elapsedSince(openedAt) < timeoutMs / 2;
       if (!timedOut || !isAlive) this.#leave(connection);
       throw error;
@@ -82,6 +84,11 @@ export class Channel {
   /** Closes the connection, if there is one, as soon as every call on it has its response. */
   rest(): void {
     for (const connection of [this.#ending, this.#connection]) if (connection !== undefined) this.#leave(connection);
+  }
+
+  /** For a connection that is not open. False if the runtime must have cancelled the request that dialled. */
+  #isDialling({ dialledAt }: Connection): boolean {
+    return elapsedSince(dialledAt) <= this.#ends.dialMs;
   }
 
   #connect(): Connection {
@@ -150,6 +157,7 @@ class Connection {
       for (const end of ['close', 'error'] as const) socket.addEventListener(end, () => this.#lose());
       socket.accept();
       this.openedAt = Date.now();
+      ends.opened?.();
       while (!this.#lost && (!this.#retired || this.#waiting.size > 0)) {
         const wakeUp = settledElsewhere();
         this.#wakeSender = wakeUp.resolve;

@@ -4,6 +4,7 @@ import { CallDepth } from '../../../durable-objects/replica/object/call-depth.ts
 import { Peers } from '../../../durable-objects/replica/object/peers.ts';
 import { SharedLink } from '../../../src/keyspace/routing/shared-link.ts';
 import { serveChannel } from '../../../src/protocol/wire/channel.ts';
+import { within } from '../../../src/protocol/within.ts';
 
 const BODY = new Uint8Array(8);
 const HANDSHAKE_MS = 100;
@@ -151,6 +152,30 @@ it('a call that times out during a slow handshake is never sent, and the socket 
   expect(await link.call('list', BODY, 4_000)).toEqual(BODY);
   expect(replica.overSockets).toEqual(['get', 'list']);
   expect(replica.sockets.map(({ closedAt }) => closedAt)).toEqual([undefined]);
+});
+
+it('calls take turns if no socket opens', async () => {
+  vi.spyOn(console, 'error').mockImplementation(() => undefined);
+  replica.refusesSockets = true;
+  const plain = hangPlainCalls().mockImplementation(() => new Promise((resolve) => setTimeout(resolve, 100, BODY)));
+  const responses = Promise.all(Array.from({ length: 40 }, propose));
+  const sent = [];
+  for (let round = 0; round < 3; round++) {
+    sent.push(plain.mock.calls.length);
+    await vi.advanceTimersByTimeAsync(100);
+  }
+  expect([sent, await responses]).toEqual([[16, 32, 40], Array(40).fill(BODY)]);
+});
+
+it('a call that has waited keeps its place after its caller has timed out', async () => {
+  replica.handshakeMs = 60_000;
+  const plain = hangPlainCalls().mockImplementation((_, __, ms) => within(ms, new Promise(() => undefined)));
+  vi.spyOn(console, 'error').mockImplementation(() => undefined);
+  for (let i = 0; i < 300; i++) {
+    propose().catch(() => undefined);
+    await vi.advanceTimersByTimeAsync(10);
+  }
+  expect(plain).toHaveBeenCalledTimes(32);
 });
 
 it('plain calls of cancelled requests stop counting after their timeout', async () => {

@@ -183,7 +183,9 @@ it('dials again when a dial outlasts its time, because its request was cancelled
     await Promise.all([expect(call('get', '', 800)).rejects.toThrow('timed out'), vi.advanceTimersByTimeAsync(800)]);
     dials.push(dial.mock.calls.length);
   }
-  expect(dials).toEqual([1, 1, 1, 2]);
+  await vi.advanceTimersByTimeAsync(2_000);
+  channel.connect();
+  expect([...dials, dial.mock.calls.length]).toEqual([1, 1, 1, 2, 3]);
 });
 
 it('closes a socket whose only call timed out', async () => {

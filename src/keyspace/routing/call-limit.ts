@@ -1,0 +1,43 @@
+import { within } from '../../protocol/within.ts';
+import { elapsedSince } from '../../util/elapsed.ts';
+import { settledElsewhere } from '../../util/settled-elsewhere.ts';
+
+/** Counts an isolate's calls in flight. Each lapses after its timeout, because a cancelled request never ends its own. */
+export class CallLimit {
+  readonly #most: number;
+  readonly #calls = new Set<{ startedAt: number; timeoutMs: number }>();
+  /** Wakes the callers that wait, the oldest first. */
+  readonly #waiting = new Set<() => void>();
+
+  constructor(most: number) {
+    this.#most = most;
+  }
+
+  get isReached(): boolean {
+    if (this.#calls.size < this.#most) return false;
+    for (const call of this.#calls) if (elapsedSince(call.startedAt) >= call.timeoutMs) this.#calls.delete(call);
+    return this.#calls.size >= this.#most;
+  }
+
+  count<T>(response: Promise<T>, timeoutMs: number): Promise<T> {
+    const call = { startedAt: Date.now(), timeoutMs };
+    this.#calls.add(call);
+    return response.finally(() => {
+      this.#calls.delete(call);
+      const [next] = this.#waiting;
+      if (next !== undefined && this.#waiting.delete(next)) next();
+    });
+  }
+
+  /** Resolves when a call has ended, though another may have taken its place by then. Rejects after `timeoutMs`. */
+  wait(timeoutMs: number): Promise<void> {
+    const { promise, resolve } = settledElsewhere();
+    this.#waiting.add(resolve);
+    return within(timeoutMs, promise).finally(() => this.#waiting.delete(resolve));
+  }
+
+  wakeAll(): void {
+    for (const wake of this.#waiting) wake();
+    this.#waiting.clear();
+  }
+}
