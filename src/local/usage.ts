@@ -19,7 +19,7 @@ export const say = (line: string): void => void process.stderr.write(`${line}\n`
  */
 export const printableArgument = (arg: string): string =>
   arg
-    .replace(/^(?!-)(?:[^\s=:]*=|\S*\s)[^@]*@.*/s, '…')
+    .replace(/^(?!-)(?:[^\s=:]*=|[^\s?]*[\s?])[^@]*@.*/s, '…')
     .replace(/^[^-].*@/s, '…@')
     .replace(/(?<=.)=.*/s, '')
     .replace(/(?<=\S)\s.*/s, ' …');

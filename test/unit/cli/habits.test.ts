@@ -106,7 +106,7 @@ describe('a suggestion follows', () => {
       "gunwale: unknown option '--token …'. Did you mean --token?\n",
     );
     expect(await printed(['agent --token secret'])).toBe("gunwale: unknown command 'agent …'.\n");
-    for (const arg of ['agent --token sec@ret', 'agent --token=sec@ret', 'token=sec@ret'])
+    for (const arg of ['agent --token sec@ret', 'agent --token=sec@ret', 'token=sec@ret', 'https://a.test/?t=sec@ret'])
       expect(await printed([arg])).toBe("gunwale: unknown command '…'.\n");
     await expect(egress(['--key-file secret'])).rejects.toThrow(
       'Unknown argument --key-file …. Did you mean --key-file?',

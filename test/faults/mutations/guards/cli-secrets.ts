@@ -26,7 +26,7 @@ export const guards: Guard[] = [
   {
     guard: 'the rest of a value after an @ is not printed',
     file: 'src/local/usage.ts',
-    find: ".replace(/^(?!-)(?:[^\\s=:]*=|\\S*\\s)[^@]*@.*/s, '…')",
+    find: ".replace(/^(?!-)(?:[^\\s=:]*=|[^\\s?]*[\\s?])[^@]*@.*/s, '…')",
     replace: '',
     test: 'test/unit/cli/habits.test.ts > a suggestion follows > an option and its value in one argument, and the value is not printed',
   },
