@@ -6,8 +6,8 @@ import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 export class CallLimit {
   readonly #most: number;
   readonly #calls = new Set<{ startedAt: number; timeoutMs: number }>();
-  /** Wakes the callers that wait, the oldest first. */
-  readonly #waiting = new Set<() => void>();
+  /** A stack, because the oldest callers are about to time out, or were cancelled. */
+  readonly #waiting: (() => void)[] = [];
 
   constructor(most: number) {
     this.#most = most;
@@ -24,20 +24,21 @@ export class CallLimit {
     this.#calls.add(call);
     return response.finally(() => {
       this.#calls.delete(call);
-      const [next] = this.#waiting;
-      if (next !== undefined && this.#waiting.delete(next)) next();
+      this.#waiting.pop()?.();
     });
   }
 
   /** Resolves when a call has ended, though another may have taken its place by then. Rejects after `timeoutMs`. */
   wait(timeoutMs: number): Promise<void> {
     const { promise, resolve } = settledElsewhere();
-    this.#waiting.add(resolve);
-    return within(timeoutMs, promise).finally(() => this.#waiting.delete(resolve));
+    this.#waiting.push(resolve);
+    return within(timeoutMs, promise).finally(() => {
+      const index = this.#waiting.indexOf(resolve);
+      if (index >= 0) this.#waiting.splice(index, 1);
+    });
   }
 
   wakeAll(): void {
-    for (const wake of this.#waiting) wake();
-    this.#waiting.clear();
+    for (const wake of this.#waiting.splice(0)) wake();
   }
 }

@@ -64,8 +64,9 @@ export class SharedLink implements ReplicaLink {
     const leftMs = (): number => Math.max(0, timeoutMs - elapsedSince(startedAt));
     this.#channel.connect();
     while (!this.#channel.isOpen && this.#plainCalls.isReached) await this.#plainCalls.wait(leftMs());
-    if (this.#channel.isOpen) return this.#channel.call(operation, body, leftMs());
-    // It keeps its place for a whole timeout. Calls that are about to time out would otherwise pass in quick succession.
+    if (leftMs() === 0) throw new Error('timed out');
+    if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs, leftMs());
+    // The call counts as in flight for a whole timeout, even if its caller gives up sooner.
     return within(leftMs(), this.#send(operation, body, timeoutMs));
   }
 

@@ -53,13 +53,20 @@ export class Channel {
 
   /** Starts to connect, unless there is a connection that will still be there for the next call. */
   connect(): void {
-    if (this.#connection?.isOpen && Date.now() >= this.#connection.renewAt) this.#ending = this.#connection;
-    else if (this.#connection !== undefined && (this.#connection.isOpen || this.#isDialling(this.#connection))) return;
+    const known = this.#connection;
+    if (known?.isOpen && Date.now() >= known.renewAt) this.#ending = known;
+    else if (known !== undefined) {
+      if (known.isOpen || this.#isDialling(known)) return;
+      this.#leave(known);
+    }
     this.#connect();
   }
 
-  /** Rejects if the replica is unreachable, throws or times out. The error keeps `retryable` and `overloaded`. */
-  async call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  /**
+   * Rejects if the replica is unreachable, throws or times out. The error keeps `retryable` and `overloaded`. `leftMs` is
+   * what remains of the timeout, if the call has already waited for the socket.
+   */
+  async call(operation: string, body: Uint8Array, timeoutMs: number, leftMs: number = timeoutMs): Promise<Uint8Array> {
     if (this.#ending !== undefined && this.#connection?.isOpen) this.#leave(this.#ending);
     const connection = this.#ending ?? this.#connection ?? this.#connect();
     const { id, response } = connection.call(operation, body);
@@ -67,7 +74,7 @@ export class Channel {
     try {
       // A timer per call is costly, but the runtime cancels a request as hung if it waits only for a promise that
       // another request settles.
-      return await within(timeoutMs, response);
+      return await within(leftMs, response);
     } catch (error) {
       const timedOut = connection.abandon(id);
       // A connection that is only slow must stay, because a new one would be slower still.
@@ -219,7 +226,7 @@ class Connection {
     // Dialling counts as use, or a call that an older connection would carry could find a new one closed.
     let [seen, unused] = [-1, 0];
     const timer = setInterval(() => {
-      unused = seen === this.#last ? unused + 1 : 0;
+      unused = this.isOpen && seen === this.#last ? unused + 1 : 0;
       if (Date.now() >= end || (unused >= IDLE_CHECKS && this.#waiting.size === 0)) idle();
       seen = this.#last;
     }, idleMs / IDLE_CHECKS);

@@ -28,6 +28,7 @@ class MockReplica {
   plainCalls = 0;
   refusesSockets = false;
   handshakeMs = HANDSHAKE_MS;
+  responseMs = 0;
   readonly overSockets: string[] = [];
 
   readonly call = async (): Promise<Uint8Array> => {
@@ -43,6 +44,7 @@ class MockReplica {
     this.sockets.push(client);
     const serve = async (operation: string, body: Uint8Array): Promise<Uint8Array> => {
       this.overSockets.push(operation);
+      if (this.responseMs > 0) await new Promise((resolve) => setTimeout(resolve, this.responseMs));
       return body;
     };
     serveChannel(server as never, serve, vi.fn());
@@ -152,6 +154,37 @@ it('a call that times out during a slow handshake is never sent, and the socket 
   expect(await link.call('list', BODY, 4_000)).toEqual(BODY);
   expect(replica.overSockets).toEqual(['get', 'list']);
   expect(replica.sockets.map(({ closedAt }) => closedAt)).toEqual([undefined]);
+});
+
+it.each([1_950, 2_500, 3_700])('a handshake of %d ms under load gives one socket, which stays', async (handshakeMs) => {
+  hangPlainCalls().mockImplementation((_, __, ms) => within(ms, new Promise(() => undefined)));
+  Object.assign(replica, { handshakeMs, responseMs: 300 });
+  const served: Promise<boolean>[] = [];
+  for (let i = 0; i < 800; i++) {
+    served.push(propose().then(Boolean, () => false));
+    await vi.advanceTimersByTimeAsync(10);
+  }
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(replica.sockets).toHaveLength(1);
+  expect(await Promise.all(served.slice(400))).toEqual(Array(400).fill(true));
+});
+
+it('a confirmation that times out during the handshake is never sent', async () => {
+  hangPlainCalls();
+  replica.handshakeMs = 1_500;
+  for (let i = 0; i < 4; i++) void link.call('policy', BODY, 4_000);
+  const hasty = link.call('nearpolicy', BODY, 1_000).catch((error: Error) => error.message);
+  const patient = link.call('policy', BODY, 4_000);
+  await vi.advanceTimersByTimeAsync(1_600);
+  expect([await hasty, await patient, replica.overSockets]).toEqual(['timed out', BODY, ['policy']]);
+});
+
+it('the newest waiting call gets the next turn', async () => {
+  replica.handshakeMs = 3_000;
+  const plain = hangPlainCalls().mockImplementationOnce(() => new Promise((resolve) => setTimeout(resolve, 100, BODY)));
+  for (const operation of [...Array(17).fill('get'), 'list']) link.call(operation, BODY, 2_000).catch(() => undefined);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(plain.mock.calls.slice(16).map(([operation]) => operation)).toEqual(['list']);
 });
 
 it('calls take turns if no socket opens', async () => {
