@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { CallDepth } from '../../../durable-objects/replica/object/call-depth.ts';
 import { Peers } from '../../../durable-objects/replica/object/peers.ts';
 import { SharedLink } from '../../../src/keyspace/routing/shared-link.ts';
+import type { ReplicaLink } from '../../../src/protocol/groups/address.ts';
 import { serveChannel } from '../../../src/protocol/wire/channel.ts';
 import { within } from '../../../src/protocol/within.ts';
 
@@ -125,7 +126,7 @@ it('a burst of policy confirmations waits for the socket after four plain calls'
 
 /** Makes plain calls hang, as on an overloaded replica or in cancelled requests. */
 function hangPlainCalls() {
-  const call = vi.fn(() => new Promise<Uint8Array>(() => undefined));
+  const call = vi.fn<ReplicaLink['call']>(() => new Promise(() => undefined));
   link = new SharedLink(() => ({ upgrade: replica.upgrade, call }), vi.fn());
   return call;
 }
