@@ -19,7 +19,7 @@ const CONFIRMATIONS = [OPERATIONS.policy.name, OPERATIONS.nearbyPolicy.name];
 
 /**
  * An isolate's calls to one replica. Under load they share a socket, whose messages are billed at a twentieth of a request.
- * While none is open a few go as plain calls, so that nobody waits for a handshake.
+ * While none is open, a limited number go as plain calls and need not wait for a handshake.
  */
 export class SharedLink implements ReplicaLink {
   readonly #direct: () => ReplicaLink;

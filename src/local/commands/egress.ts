@@ -56,6 +56,9 @@ function flagsIn(args: string[]) {
   try {
     return parseArgs({ args, options: FLAGS }).values;
   } catch (error) {
+    // Node.js quotes the argument, which may be the key.
+    if ((error as NodeJS.ErrnoException).code === 'ERR_PARSE_ARGS_UNEXPECTED_POSITIONAL')
+      throw new UsageError(`This command takes only flags, and one argument belongs to none.\n${USAGE}`);
     const known = Object.keys(FLAGS).map((name) => `--${name}`);
     const unknown = args.map(printableArgument).find((arg) => arg.startsWith('-') && !known.includes(arg));
     const reason = unknown ? `Unknown argument ${unknown}.${didYouMean(unknown, known)}` : (error as Error).message;

@@ -101,6 +101,11 @@ describe('a suggestion follows', () => {
     );
   });
 
+  test('a stray argument of egress, which may be its key, is not printed', async () => {
+    for (const arg of ['secret', 'EGRESS_KEY=secret', 'https://user:secret@a.test'])
+      await expect(egress(['--key-file=', arg])).rejects.toThrow(/^(?!.*secret)This command takes only flags/s);
+  });
+
   test('an option and its value in one argument, and the value is not printed', async () => {
     expect(await printed(['agent', '--server=https://a.test', '--token secret'])).toBe(
       "gunwale: unknown option '--token …'. Did you mean --token?\n",

@@ -10,6 +10,13 @@ export const guards: Guard[] = [
     test: 'test/unit/cli/habits.test.ts > a suggestion follows > a stray argument is counted, and not printed',
   },
   {
+    guard: 'a stray argument of egress is not printed',
+    file: 'src/local/commands/egress.ts',
+    find: "'ERR_PARSE_ARGS_UNEXPECTED_POSITIONAL'",
+    replace: "''",
+    test: 'test/unit/cli/habits.test.ts > a suggestion follows > a stray argument of egress, which may be its key, is not printed',
+  },
+  {
     guard: "a stray URL's credentials are not printed",
     file: 'src/local/usage.ts',
     find: ".replace(/^[^-].*@/s, '…@')",
