@@ -83,6 +83,15 @@ export const EDITS: readonly Edit[] = [
       '[]byte(`{"spec":{"suspend":true}}`), metav1.PatchOptions{}); err != nil { return err }',
   ),
 
+  // The test ends a pod's backoff as soon as its deletion returns, and no server promises that the event is there by then.
+  ...edit(
+    ['scheduler/eventhandler'],
+    /DeletePod\(testCtx\.ClientSet, podMidNominated\.Name.*\n.*\n\t+\}$/gm,
+    '$&; deletedAt := time.Now(); for len(testCtx.Scheduler.SchedulingQueue.NominatedPodsForNode("node-0")) > 0 { ' +
+      'if time.Since(deletedAt) > time.Second { t.Fatal("the deletion did not reach the scheduler") }; ' +
+      'time.Sleep(time.Millisecond) }; t.Logf("the deletion reached the scheduler after %v", time.Since(deletedAt))',
+  ),
+
   // These emulate an older release only to unlock a gate, which a case that leaves it on does not need.
   ...edit(
     ['pods', 'node'],
