@@ -81,8 +81,8 @@ export function nodeConformance(): Suite[] {
   const common: Omit<Suite, 'name' | 'description' | 'command'> = {
     covers: [...API, ...CONTROLLERS, ...NODES, ...LOCAL],
     isolate: true,
-    // Two at a time on any machine.
-    cores: availableParallelism() / 2,
+    // Two parallel halves at once starve each other's servers.
+    cores: availableParallelism() * 0.6,
     requires: [...base.requires, program('go')],
     prepare: [downloadSource, buildPrograms(PROGRAMS), node('test/node/prepare.ts', 'conformance')],
   };
@@ -108,6 +108,8 @@ export function nodeConformance(): Suite[] {
       {
         ...suite,
         name: `${name}-serial`,
+        // A serial half mostly waits, so one other half fits beside it.
+        cores: suite.cores && availableParallelism() * 0.4,
         description: `Upstream's serial ${passes}`,
         command: node('test/node/conformance.ts', server, '--serial'),
       },
