@@ -1,5 +1,6 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { filesOf, type Project } from './test/runner/projects.ts';
+import { NO_FAST_API_CALLS } from './test/support/v8-flags.ts';
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
@@ -21,11 +22,11 @@ function unitProject(name: Project): TestProjectInlineConfiguration {
   const shared: Options = {
     isolate: false,
     // A larger young generation needs fewer collections.
-    execArgv: ['--min-semi-space-size=64'],
+    execArgv: ['--min-semi-space-size=64', NO_FAST_API_CALLS],
     experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: [...setupFiles, 'test/support/setup/shared-process.ts'],
   };
-  const options = name.endsWith('-isolated') ? { setupFiles } : shared;
+  const options = name.endsWith('-isolated') ? { setupFiles, execArgv: [NO_FAST_API_CALLS] } : shared;
   return project(name, { ...options, maxWorkers: '100%', expect: { poll: { timeout: MINUTE } } });
 }
 

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { build, type Plugin } from 'esbuild';
+import { NO_FAST_API_CALLS } from '../../support/v8-flags.ts';
 import type { Command, Cost, Facts, Labels, Mode, Step } from './protocol.ts';
 
 const HERE = import.meta.dirname;
@@ -19,6 +20,7 @@ const V8_FLAGS = [
   '--no-incremental-marking',
   '--max-semi-space-size=8',
   `--max-old-space-size=${HEAP_MIB}`,
+  NO_FAST_API_CALLS,
 ];
 
 /** Where a file is in the layouts of the releases. */

@@ -15,12 +15,16 @@
 // order, that the spec is in effect in every group, and that nothing is left over. An operation may be rejected if the
 // message names the other one. It must then have changed nothing, and succeed when it is repeated.
 import { parseArgs } from 'node:util';
+import { setFlagsFromString } from 'node:v8';
 import { RELEASE_0_3_0, RELEASE_0_4_0 } from '../../support/release.ts';
+import { NO_FAST_API_CALLS } from '../../support/v8-flags.ts';
 import { endWithCounts } from '../tally.ts';
 import { casesOf, describeFault, nameOf, Planner } from './cases.ts';
 import type { Fault } from './checks.ts';
 import { loadCode } from './code.ts';
 import { play } from './play.ts';
+
+setFlagsFromString(NO_FAST_API_CALLS);
 
 /** Of so many cases one is played twice, to see that nothing but the seed decides it. */
 const AGAIN_EVERY = 50;

@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
+import { NO_FAST_API_CALLS } from '../../support/v8-flags.ts';
 import type { Options, Outcome } from './run.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -8,7 +9,12 @@ import type { Scenario } from './scenario.ts';
  * of each half of the young generation.
  */
 const YOUNG_MIB = 128;
-const FLAGS = ['--no-warnings', `--min-semi-space-size=${YOUNG_MIB}`, `--max-semi-space-size=${YOUNG_MIB}`];
+const FLAGS = [
+  '--no-warnings',
+  NO_FAST_API_CALLS,
+  `--min-semi-space-size=${YOUNG_MIB}`,
+  `--max-semi-space-size=${YOUNG_MIB}`,
+];
 
 /** A process of its own that plays one seed after the other. */
 export class Player {
