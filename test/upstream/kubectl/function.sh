@@ -17,6 +17,9 @@ for f in kube::etcd::start kube::etcd::cleanup make run_kube_apiserver run_kube_
   eval "$f() { :; }"
 done
 
+# Upstream's check pipes sed's help into `grep -q`, and now and then fails with SIGPIPE. This suite runs only on Linux.
+kube::util::ensure-gnu-sed() { SED="sed"; }
+
 # runTests calls this for each function that WHAT selects, and fails if foundError is set.
 record_command() {
   [ "$SUITE_FUNCTION" != inline ] || return 0
