@@ -12,6 +12,7 @@ const CONFIGURATION = [
   'tsconfig.json',
   'vitest.config.ts',
   'test/runner/projects.ts',
+  'test/support/v8-flags.ts',
   '.dependency-cruiser.mjs',
   'knip.config.js',
   '.gitignore',
