@@ -2,6 +2,7 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Notes } from '../../../../src/controllers/runtime/notes.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
+import { sleep } from '../../../../src/util/delay.ts';
 import { createPod, NODES, NOW, PODS } from '../objects.ts';
 import type { Call, Cluster } from '../support.ts';
 import { kubelets, kubeletTime, UNREACHABLE } from './node-support.ts';
@@ -39,6 +40,8 @@ async function tolerating(name: string, nodeName: string, tolerationSeconds?: nu
 async function stalled(seconds: number, ...names: string[]) {
   for (let left = seconds; left > 0; left -= 5) {
     for (const name of names) await renew(name);
+    // An alarm returns early when a call stalls, so other steps may still be waiting for a timer of 0 ms.
+    await sleep(0);
     await cluster.pass(5_000);
   }
 }
