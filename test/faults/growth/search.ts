@@ -128,20 +128,23 @@ class Suspect {
       judge(ms, before, this.#growth, CPU_LIMIT_MS * slowness, CPU_FLOOR_MS * slowness, Math.min(ms, stall));
     if (verdict(first.cpuMs, 1) === undefined) return undefined;
     const slowness = hasty ? 1 : await slownessOf(this.#subject);
-    let [least, hotSpot] = [first.status === 0 && !hasty ? Infinity : first.cpuMs, first.hotSpot];
+    let least = first.status === 0 && !hasty ? Infinity : first.cpuMs;
+    let hotSpot: string | undefined;
     const modes: Mode[] = hasty ? (first.status === 0 ? [] : ['profile']) : ['screen', 'profile'];
     for (const mode of modes) {
       if (verdict(least, slowness) === undefined) return undefined;
       const again = await this.#repeat(this.#rung, mode, slowness);
       least = Math.min(least, again.cpuMs);
       stall = Math.min(stall, again.stallMs ?? Infinity);
-      hotSpot = again.hotSpot || hotSpot;
+      hotSpot = again.hotSpot;
       if (again.status === 0) break;
     }
     const kind = verdict(least, slowness);
+    if (kind === undefined) return undefined;
+    hotSpot ||= (await this.#repeat(this.#rung, 'profile', await slownessOf(this.#subject))).hotSpot;
     const shown = (ms: number): string => `${ms.toFixed(0)} ms${ms >= STOP_AFTER_MS * slowness ? ' or more' : ''}`;
-    if (stall < Infinity) hotSpot = `${stall.toFixed(0)} ms without yielding; ${hotSpot}`;
-    return kind && this.#finding('CPU', kind, shown, before, least, hotSpot);
+    if (stall < Infinity) hotSpot = `${stall.toFixed(0)} ms without yielding; ${hotSpot ?? ''}`;
+    return this.#finding('CPU', kind, shown, before, least, hotSpot);
   }
 
   async memory(hasty: boolean, isScreened: boolean): Promise<Finding | undefined> {

@@ -39,6 +39,11 @@ it('stops a process that hangs, and goes on', async () => {
   expect(await grow(subject, planted('linear', 100))).toEqual([]);
 });
 
+it('profiles all of a stopped step, not only its end', async () => {
+  const [cost] = await subject.trial([{ name: 'phases', path: 'phases', body: '1400' }], 1_500, 'profile');
+  expect(cost).toMatchObject({ status: 0, hotSpot: expect.stringMatching(/^\S+planted\.ts longPhase /) });
+});
+
 it("repeats a sample's own tokens before a bad suffix", () => {
   expect(textFillers(['5ms'], false).map(({ text }) => text(2))).toEqual(
     expect.arrayContaining(['555ms!', '55ms55ms5ms!', '5mmms!', '2ms']),

@@ -1,17 +1,23 @@
 /** The child's side: runs steps against a target and measures them. */
-import { Session } from 'node:inspector/promises';
+import { once } from 'node:events';
 import { GCProfiler, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import type { Command, Cost, Mode, Target } from '../protocol.ts';
-import { hotSpot } from './hot-spot.ts';
 
 type Run = ReturnType<Target['prepare']>;
 
 /** Controllers that keep yielding get this many times the CPU time of a request. */
 const SETTLE_FACTOR = 5;
 
-const [, bundle = '', watchdog = ''] = process.argv;
+const [, bundle = '', watchdogFile = ''] = process.argv;
 const deadline = new Int32Array(new SharedArrayBuffer(4));
+const watchdog = new Worker(watchdogFile, { workerData: { deadline, bundle }, execArgv: [] });
+
+async function askProfiler(command: 'start' | 'stop'): Promise<string | undefined> {
+  watchdog.postMessage(command);
+  const [hotSpot] = await once(watchdog, 'message');
+  return hotSpot;
+}
 
 function cpuMs(): number {
   const { user, system } = process.cpuUsage();
@@ -55,14 +61,9 @@ const modes: Record<Mode, (run: Run) => Promise<Cost>> = {
     return measure(run, true).finally(() => setFlagsFromString('--no-gc-global'));
   },
   async profile(run) {
-    const session = new Session();
-    session.connect();
-    await session.post('Profiler.enable');
-    await session.post('Profiler.start');
+    await askProfiler('start');
     const cost = await measure(run, false);
-    const { profile } = await session.post('Profiler.stop');
-    session.disconnect();
-    return { ...cost, hotSpot: hotSpot(profile, bundle) };
+    return { ...cost, hotSpot: await askProfiler('stop') };
   },
 };
 
@@ -112,7 +113,6 @@ async function execute(target: Target, command: Command): Promise<unknown> {
 }
 
 export function serve(target: Target): void {
-  new Worker(watchdog, { workerData: { deadline, bundle }, execArgv: [] }).unref();
   process.on('disconnect', () => process.exit());
   process.on('message', (command: Command) =>
     execute(target, command).then(

@@ -1,8 +1,11 @@
-/** A thread that kills its process once the CPU time passes the shared deadline, and prints where the main thread was. */
+/**
+ * A thread that kills its process once the CPU time passes the shared deadline. It also profiles the main thread on request,
+ * so that it can print the profile of a step that never ends.
+ */
 import { writeSync } from 'node:fs';
 import { Session } from 'node:inspector/promises';
 import { setTimeout } from 'node:timers/promises';
-import { workerData } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
 import { hotSpot } from './hot-spot.ts';
 
 const { deadline, bundle } = workerData as { deadline: Int32Array; bundle: string };
@@ -14,16 +17,29 @@ function claimOverdue(): boolean {
   return limit > 0 && (user + system) / 1000 > limit && Atomics.compareExchange(deadline, 0, limit, 0) === limit;
 }
 
-async function printHotSpot(): Promise<void> {
-  const session = new Session();
+let session: Session | undefined;
+
+async function startProfile(): Promise<void> {
+  session = new Session();
   session.connectToMainThread();
   await session.post('Profiler.enable');
   await session.post('Profiler.start');
-  await setTimeout(300);
-  writeSync(1, hotSpot((await session.post('Profiler.stop')).profile, bundle));
 }
+
+/** Returns the hot spot, which is empty if no profile was started. */
+async function stopProfile(): Promise<string> {
+  if (session === undefined) return '';
+  const { profile } = await session.post('Profiler.stop');
+  session.disconnect();
+  session = undefined;
+  return hotSpot(profile, bundle);
+}
+
+parentPort!.on('message', async (command: 'start' | 'stop') =>
+  parentPort!.postMessage(await (command === 'start' ? startProfile() : stopProfile())),
+);
 
 while (!claimOverdue()) await setTimeout(100);
 // The main thread cannot respond from within a long built-in call.
-await Promise.race([printHotSpot().catch(() => undefined), setTimeout(5_000)]);
+writeSync(1, await Promise.race([stopProfile().catch(() => ''), setTimeout(5_000, '')]));
 process.kill(process.pid, 'SIGKILL');
