@@ -23,3 +23,6 @@ export const printableArgument = (arg: string): string =>
     .replace(/^[^-].*@/s, '…@')
     .replace(/(?<=.)=.*/s, '')
     .replace(/(?<=\S)\s.*/s, ' …');
+
+/** Whether a flag's value looks like a file's contents, given where its name was meant. No error may print those. */
+export const isFileContents = (value: string): boolean => /\n.|-----BEGIN/s.test(value);

@@ -61,6 +61,10 @@ function flagsIn(args: string[]) {
       throw new UsageError(`This command takes only flags, and one argument belongs to none.\n${USAGE}`);
     const known = Object.keys(FLAGS).map((name) => `--${name}`);
     const unknown = args.map(printableArgument).find((arg) => arg.startsWith('-') && !known.includes(arg));
+    if (unknown !== undefined && unknown.length >= MIN_KEY_LENGTH)
+      throw new UsageError(
+        `An unknown argument begins with "-". It is not shown, because it may be the key.\n${USAGE}`,
+      );
     const reason = unknown ? `Unknown argument ${unknown}.${didYouMean(unknown, known)}` : (error as Error).message;
     throw new UsageError(`${reason}\n${USAGE}`);
   }
@@ -69,7 +73,8 @@ function flagsIn(args: string[]) {
 function options(args: string[]): { host: string; port: number; key: string; tls: KeyPair | undefined } {
   const values = flagsIn(args);
   const file = values['key-file'];
-  if (file === undefined || !existsSync(file)) throw new UsageError(USAGE);
+  if (file === undefined) throw new UsageError(USAGE);
+  if (!existsSync(file)) throw new UsageError(`--key-file names a file that does not exist.\n${USAGE}`);
   const key = readEgressKey(file);
   const port = Number(values.port);
   if (!Number.isInteger(port) || port < 1 || port > 65_535) throw new UsageError(`--port ${values.port} is no port.`);

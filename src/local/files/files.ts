@@ -16,7 +16,7 @@ import { getSystemErrorMap } from 'node:util';
 import { parseTokenFile, tokenFileWarnings } from '../../apiserver/config/authn/token-file.ts';
 import { pemBlocks } from '../../util/pem.ts';
 import { dropInheritedAccess } from '../platform/files.ts';
-import { UsageError } from '../usage.ts';
+import { isFileContents, UsageError } from '../usage.ts';
 import { versionOf } from './versions.ts';
 
 const MAX_MEBIBYTES = 32;
@@ -32,6 +32,7 @@ export function readGiven(what: string, path: string): string {
     try {
       text = decodeText(drained.get(path) ?? readBounded(path));
     } catch (error) {
+      if (isFileContents(path)) throw new UsageError(`The ${what} must be the name of a file, not its contents.`);
       throw new UsageError(`The ${what} ${path} cannot be read: ${reasonOf(error as NodeJS.ErrnoException)}.`);
     }
     if (text.includes('\0'))

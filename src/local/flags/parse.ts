@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { didYouMean, sentence } from '../suggest.ts';
-import { printableArgument, UsageError } from '../usage.ts';
+import { isFileContents, printableArgument, UsageError } from '../usage.ts';
 import { correctionsOf } from './corrections.ts';
 import { type Occurrence, withFallbacks } from './fallbacks.ts';
 import { defaultOf, type Flag, type ParsedFlags } from './group.ts';
@@ -56,7 +56,7 @@ export function readFlags(occurrences: readonly Occurrence[]): ParsedFlags {
       values[name] = type.read(text, values[name]);
     } catch (error) {
       const reason = sentence((error as Error).message);
-      const value = type.isSensitive ? '' : ` ${JSON.stringify(text)}`;
+      const value = type.isSensitive || isFileContents(text) ? '' : ` ${JSON.stringify(text)}`;
       throw new UsageError(`invalid argument${value} for --${written}: ${reason}`);
     }
     given[name] = type.repeatable ? [given[name], text].filter(Boolean).join() : text;
@@ -64,7 +64,7 @@ export function readFlags(occurrences: readonly Occurrence[]): ParsedFlags {
   for (const [name, text] of Object.entries(given)) {
     const flag = flagTable.get(name)!;
     if (flag.status === 'refused' && text !== '' && !isDeepStrictEqual(values[name], defaultOf(flag)))
-      throw new UsageError(`--${name}=${text} is not supported: ${flag.help}.`);
+      throw new UsageError(`--${name}=${isFileContents(text) ? '…' : text} is not supported: ${flag.help}.`);
   }
   const corrections = Object.keys(given).flatMap((name) => {
     const texts = flags.filter(([written]) => canonicalName(written) === name).map(([, text]) => text);

@@ -106,6 +106,13 @@ describe('a suggestion follows', () => {
       await expect(egress(['--key-file=', arg])).rejects.toThrow(/^(?!.*secret)This command takes only flags/s);
   });
 
+  test('a key of egress that begins with a dash is not printed', async () => {
+    const key = `-${'secret'.repeat(6)}`;
+    for (const flag of ['--key-file', '--key-file='])
+      await expect(egress([flag, key])).rejects.toThrow(/^(?!.*secret)An unknown argument begins with/s);
+    await expect(egress([`--key-file=${key}`])).rejects.toThrow(/^(?!.*secret)--key-file names a file that does not/s);
+  });
+
   test('an option and its value in one argument, and the value is not printed', async () => {
     expect(await printed(['agent', '--server=https://a.test', '--token secret'])).toBe(
       "gunwale: unknown option '--token …'. Did you mean --token?\n",

@@ -123,3 +123,21 @@ test('a token file draws at most 20 warnings and a count', () => {
   expect(warn).toHaveBeenCalledTimes(21);
   expect(warn).toHaveBeenLastCalledWith(expect.stringContaining('and 10 more warnings'));
 });
+
+test.each([
+  '-----BEGIN PRIVATE KEY-----\nsecret\n-----END PRIVATE KEY-----',
+  '-----BEGIN PRIVATE KEY----- secret -----END PRIVATE KEY-----',
+  'secret,ann,1\nsecret,bob,2',
+])("a file's contents in place of its name are not printed: %j", (contents) => {
+  expect(() => readGiven('key file', contents)).toThrow('The key file must be the name of a file, not its contents.');
+});
+
+test("a flag that is refused or invalid does not print a file's contents", () => {
+  const contents = 'keys:\n- secret: c2VjcmV0';
+  expect(() => parseOptions([`--encryption-provider-config=${contents}`])).toThrow(
+    /^--encryption-provider-config=… is not supported/,
+  );
+  expect(() => parseOptions([`--tls-sni-cert-key=${contents}`])).toThrow(
+    /^(?!.*c2VjcmV0)invalid argument for --tls-sni-cert-key/s,
+  );
+});

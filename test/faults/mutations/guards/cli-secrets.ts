@@ -17,6 +17,20 @@ export const guards: Guard[] = [
     test: 'test/unit/cli/habits.test.ts > a suggestion follows > a stray argument of egress, which may be its key, is not printed',
   },
   {
+    guard: 'a key of egress that looks like a flag is not printed',
+    file: 'src/local/commands/egress.ts',
+    find: 'unknown.length >= MIN_KEY_LENGTH',
+    replace: 'false',
+    test: 'test/unit/cli/habits.test.ts > a suggestion follows > a key of egress that begins with a dash is not printed',
+  },
+  {
+    guard: "a file's contents in place of its name are not printed",
+    file: 'src/local/usage.ts',
+    find: '/\\n.|-----BEGIN/s.test(value)',
+    replace: 'false',
+    test: "test/unit/local/files.test.ts > a flag that is refused or invalid does not print a file's contents",
+  },
+  {
     guard: "a stray URL's credentials are not printed",
     file: 'src/local/usage.ts',
     find: ".replace(/^[^-].*@/s, '…@')",
