@@ -1,5 +1,6 @@
 /** Rows per write with default history and event lifetime, which take hours to settle: one replica on a simulated clock. */
 
+import { setFlagsFromString } from 'node:v8';
 import { firstRow, type Sql } from '../../durable-objects/replica/sql/sql.ts';
 import type { Condition } from '../../src/protocol/storage/keyspace.ts';
 import { alignedLifetime } from '../../src/protocol/storage/lifetime.ts';
@@ -7,6 +8,9 @@ import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { Workload } from '../edge/rig/support/steady-load.ts';
 import { Group } from '../support/replica-group.ts';
 import { seededRandom } from '../support/seeded-random.ts';
+import { NO_FAST_API_CALLS } from '../support/v8-flags.ts';
+
+setFlagsFromString(NO_FAST_API_CALLS);
 
 const HOUR = 3_600;
 const BYTES = { lease: 600, pod: 2_000, event: 700 };
