@@ -30,3 +30,10 @@ export function replaceMany(text: string, search: string, replacement: string): 
   out.add(text.slice(from));
   return out.toString();
 }
+
+/**
+ * `replace` for a global pattern that matches single characters, of which a text may have millions. V8 keeps every match and
+ * its replacement until the call ends, so the text is taken in pieces.
+ */
+export const escapeMany = (text: string, characters: RegExp, escaped: (character: string) => string): string =>
+  text.replace(/.{1,4096}/gsu, (piece) => piece.replace(characters, escaped));

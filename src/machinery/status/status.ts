@@ -1,4 +1,5 @@
 import { type Numeric, numberText } from '../../util/go-numbers.ts';
+import { escapeMany } from '../../util/text-builder.ts';
 import { type JsonObject, type JsonValue, omitEmpty, rawJSON, WrittenNumber } from '../api/object.ts';
 import { counted, countText, reportedCauses, shortened } from './cause-limit.ts';
 
@@ -291,7 +292,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 /** A string as Go's %q writes it. */
 export function quote(text: string): string {
-  const escaped = text.replace(/["\\]|(?! )[\p{C}\p{Z}]/gu, (c) => {
+  const escaped = escapeMany(text, /["\\]|(?! )[\p{C}\p{Z}]/gu, (c) => {
     if (c === '"' || c === '\\') return `\\${c}`;
     const code = c.codePointAt(0)!;
     const [letter, digits] = code < 0x80 ? ['x', 2] : code <= 0xffff ? ['u', 4] : ['U', 8];
@@ -320,5 +321,5 @@ function show(value: unknown): string {
 /** JSON as Go writes it: what HTML would take for its own is escaped; `indent`: spaces for each level. */
 export function goJson(value: unknown, indent = 0): string {
   const json = JSON.stringify(value, (_, v: unknown) => (typeof v === 'bigint' ? rawJSON(String(v)) : v), indent);
-  return json.replace(/[<>&\u2028\u2029]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return escapeMany(json, /[<>&\u2028\u2029]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }

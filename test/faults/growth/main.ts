@@ -133,7 +133,12 @@ async function main(): Promise<void> {
     if (grown.screened && reported.has(placeOf(grown))) continue;
     if (flags.verbose) console.log(grown.id);
     const maxBytes = Math.min(options.maxBytes, flags.short && grown.settles ? SHORT_BYTES : Infinity);
-    const findings = await grow(grown.settles ? controlled! : subject, grown, { ...options, maxBytes });
+    const screened = grown.screened && !REGRESSIONS.includes(grown.id);
+    const findings = await grow(
+      grown.settles ? controlled! : subject,
+      { ...grown, screened },
+      { ...options, maxBytes },
+    );
     if (findings.length === 0) {
       outcome.passed++;
       continue;

@@ -1,4 +1,4 @@
-/** Cases that have found a fault. The short form always runs them. */
+/** Cases that have found a fault. The short form always runs them, and none ends early. */
 export const REGRESSIONS: readonly string[] = [
   'cel add_list | n calls | loop',
   'policy/v1 PodDisruptionBudget .status.disruptedPods | distinct | merge patch',
@@ -12,4 +12,5 @@ export const REGRESSIONS: readonly string[] = [
   'batch/v1 Job .status.failedIndexes | "1"+","*n+",0!" | write',
   'policy/v1 PodDisruptionBudget .status.disruptedPods | distinct | snapshot',
   'v1 Pod .spec.securityContext.sysctls[].name | "k"+"/"*n+"ernel.msgmax!" | write',
+  'growth.test/v1 Widget .spec.formats.ipv4 | "1"+"\\\\"*n+"0.0.0.1!" | write',
 ];
