@@ -1,5 +1,6 @@
 import type { JsonObject } from '../../machinery/api/object.ts';
-import { escapeHtml, jsonText, SURROGATE } from '../../machinery/codec/json/json.ts';
+import { jsonText, SURROGATE } from '../../machinery/codec/json/json.ts';
+import { escapeHtml } from '../../util/go-json-escapes.ts';
 
 const encoder = new TextEncoder();
 

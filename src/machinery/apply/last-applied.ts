@@ -1,7 +1,8 @@
+import { escapeHtml } from '../../util/go-json-escapes.ts';
 import { utf8Length } from '../../util/go-strings.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { escapeHtml, jsonText, parseJson } from '../codec/json/json.ts';
+import { jsonText, parseJson } from '../codec/json/json.ts';
 import { render, type Style } from '../codec/json/render.ts';
 import type { FieldSet } from './field-set.ts';
 import { difference } from './field-set.ts';

@@ -4,10 +4,11 @@
  */
 
 import { type StoredRecord, TooLargeError, type ValueTag } from '../../protocol/storage/keyspace.ts';
+import { escapeGrowth, escapeHtml } from '../../util/go-json-escapes.ts';
 import { compareText } from '../../util/go-strings.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject, setKey } from '../api/object.ts';
 import { arrange } from './arrange.ts';
-import { escapeGrowth, escapeHtml, jsonText, parseRawJson, parseTree, stringifyJson } from './json/json.ts';
+import { jsonText, parseRawJson, parseTree, stringifyJson } from './json/json.ts';
 import { MAX_BODY_BYTES } from './limits.ts';
 import { keepsRawJson } from './plan.ts';
 import { hasProtobuf } from './protobuf/protobuf.ts';

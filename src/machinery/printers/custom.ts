@@ -1,3 +1,4 @@
+import { escapeHtml } from '../../util/go-json-escapes.ts';
 import { isNumeric, numberText, toInt64 } from '../../util/go-numbers.ts';
 import { ownValue } from '../../util/own.ts';
 import { isObject, type JsonValue, type KubeObject } from '../api/object.ts';
@@ -144,8 +145,5 @@ function goJSON(value: JsonValue | undefined): string {
     return `{${entries.map(([k, v]) => `${goJSON(k)}:${goJSON(v)}`).join(',')}}`;
   }
   if (typeof value !== 'string') return String(value);
-  return JSON.stringify(value).replace(
-    /[<>&\u2028\u2029]/g,
-    (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+  return escapeHtml(JSON.stringify(value));
 }

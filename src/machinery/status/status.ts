@@ -1,3 +1,4 @@
+import { escapeHtml } from '../../util/go-json-escapes.ts';
 import { type Numeric, numberText } from '../../util/go-numbers.ts';
 import { escapeMany } from '../../util/text-builder.ts';
 import { type JsonObject, type JsonValue, omitEmpty, rawJSON, WrittenNumber } from '../api/object.ts';
@@ -321,5 +322,5 @@ function show(value: unknown): string {
 /** JSON as Go writes it: what HTML would take for its own is escaped; `indent`: spaces for each level. */
 export function goJson(value: unknown, indent = 0): string {
   const json = JSON.stringify(value, (_, v: unknown) => (typeof v === 'bigint' ? rawJSON(String(v)) : v), indent);
-  return escapeMany(json, /[<>&\u2028\u2029]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return escapeHtml(json);
 }

@@ -1,5 +1,5 @@
 import { byteString } from '../../../util/base64.ts';
-import { replaceMany } from '../../../util/text-builder.ts';
+import { escapeHtml } from '../../../util/go-json-escapes.ts';
 import type { JsonObject, JsonValue } from '../../api/object.ts';
 import { isObject, rawJSON, setKey, WrittenNumber } from '../../api/object.ts';
 import { MAX_VALUES } from '../limits.ts';
@@ -131,28 +131,6 @@ export function jsonText(value: JsonValue, indent?: number): string {
     return JSON.stringify(value, bigintAsRaw, indent);
   }
 }
-
-/** JSON text with the characters escaped that Go escapes for the sake of HTML. */
-export function escapeHtml(text: string): string {
-  return HTML.test(text) ? HTML_ESCAPES.reduce((out, [c, escaped]) => replaceMany(out, c, escaped), text) : text;
-}
-
-/** The characters that {@link escapeHtml} adds to a text. */
-export function escapeGrowth(text: string): number {
-  let growth = 0;
-  for (const [c, escaped] of HTML_ESCAPES)
-    for (let at = text.indexOf(c); at >= 0; at = text.indexOf(c, at + 1)) growth += escaped.length - 1;
-  return growth;
-}
-
-const HTML = /[<>&\u2028\u2029]/;
-const HTML_ESCAPES: readonly (readonly [string, string])[] = [
-  ['<', '\\u003c'],
-  ['>', '\\u003e'],
-  ['&', '\\u0026'],
-  ['\u2028', '\\u2028'],
-  ['\u2029', '\\u2029'],
-];
 
 function bigintAsRaw(_: string, value: unknown): unknown {
   return typeof value === 'bigint' ? rawJSON(String(value)) : value;

@@ -1,13 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { JsonValue } from '../../../../src/machinery/api/object.ts';
-import {
-  escapeHtml,
-  JsonSyntaxError,
-  parseJson,
-  parseTree,
-  stringifyJson,
-} from '../../../../src/machinery/codec/json/json.ts';
+import { JsonSyntaxError, parseJson, parseTree, stringifyJson } from '../../../../src/machinery/codec/json/json.ts';
+import { escapeHtml } from '../../../../src/util/go-json-escapes.ts';
 
 describe('numbers', () => {
   test('whole numbers beyond 2^53 are exact up to 64 bits', () => {
