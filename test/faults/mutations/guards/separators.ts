@@ -66,4 +66,18 @@ export const guards: Guard[] = [
     replace: 'this.#pieces.push(piece) > 0',
     test: `${SEPARATORS} > the slashes of a signer's name are handled in batches`,
   },
+  {
+    guard: 'a long value is escaped in pieces',
+    file: 'src/util/text-builder.ts',
+    find: '/.{1,4096}/gsu',
+    replace: '/.+/gsu',
+    test: 'test/unit/util/text-builder.test.ts > escapeMany gives V8 no more than 4,096 characters at a time',
+  },
+  {
+    guard: 'a value in an error is escaped in pieces',
+    file: 'src/machinery/status/status.ts',
+    find: 'escapeMany(text, ',
+    replace: 'text.replace(',
+    test: 'test/unit/util/text-builder.test.ts > quote escapes in pieces',
+  },
 ];
