@@ -24,5 +24,8 @@ export const printableArgument = (arg: string): string =>
     .replace(/(?<=.)=.*/s, '')
     .replace(/(?<=\S)\s.*/s, ' …');
 
-/** Whether a flag's value looks like a file's contents, given where its name was meant. No error may print those. */
-export const isFileContents = (value: string): boolean => /\n.|-----BEGIN/s.test(value);
+/**
+ * Whether a flag's value looks like a file's contents, given where its name was meant: several lines, PEM, JSON or long
+ * base64. No error may print those.
+ */
+export const isFileContents = (value: string): boolean => /\n.|-----BEGIN|\{\s*"|[\w+/=-]{256}/s.test(value);

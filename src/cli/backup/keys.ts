@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fingerprintOf, rootKeysOf } from '../../apiserver/tenants/root-key.ts';
 import { DEPLOYMENT } from '../../local/data/data-folder.ts';
-import { readGiven } from '../../local/files/files.ts';
+import { readSecret } from '../../local/files/files.ts';
 import { checkedRootKey, ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
 import type { ConfirmFlags } from '../shared/confirm.ts';
 import type { TargetFlags } from '../shared/target.ts';
@@ -15,7 +15,7 @@ export interface BackupFlags extends TargetFlags, ConfirmFlags {
 /** By fingerprint. */
 export type RootKeys = ReadonlyMap<string, string>;
 
-const readKey = (path: string): string => checkedRootKey(path, readGiven('root key file', path));
+const readKey = (path: string): string => checkedRootKey(path, readSecret('root key file', path));
 
 const keyFilesIn = (folder: string): string[] =>
   (existsSync(folder) ? readdirSync(folder) : [])

@@ -14,7 +14,7 @@ import {
   parseKubeconfig,
   warnIgnored,
 } from '../../local/kubeconfig/reader.ts';
-import { UsageError } from '../../local/usage.ts';
+import { isFileContents, UsageError } from '../../local/usage.ts';
 import { utf8Bytes } from '../../util/utf8-bytes.ts';
 import type { Target } from './client.ts';
 import { ExecPlugin, execSchema } from './exec-plugin.ts';
@@ -33,7 +33,7 @@ const oidcProvider = v.object({ name: v.literal('oidc'), config: v.object({ 'id-
 
 /** A file, or a list as in KUBECONFIG, in which missing files are skipped. */
 function filesOf(list: string): string[] {
-  if (existsSync(list) || !list.includes(delimiter)) return [list];
+  if (existsSync(list) || !list.includes(delimiter) || isFileContents(list)) return [list];
   const files = [...new Set(list.split(delimiter))].filter(existsSync);
   if (files.length === 0) throw new UsageError(`None of the kubeconfig files ${list} exists.`);
   return files;

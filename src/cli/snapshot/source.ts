@@ -1,6 +1,7 @@
 /** Reads a snapshot from a file or a server. */
 import { type Buffer, isUtf8 } from 'node:buffer';
 import { createReadStream, readFileSync, statSync } from 'node:fs';
+import { unreadableSecret } from '../../local/files/files.ts';
 import { UsageError } from '../../local/usage.ts';
 import { decrypted, type SecretSource } from '../../management/snapshots/envelope.ts';
 import {
@@ -61,7 +62,7 @@ function readKeyFile(path: string): string {
     const bytes = readFileSync(path);
     return bytes.toString(isUtf8(bytes) ? 'utf8' : 'base64');
   } catch (error) {
-    throw failure('read the key file', error);
+    throw unreadableSecret('key file', path, error);
   }
 }
 

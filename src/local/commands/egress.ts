@@ -1,8 +1,7 @@
-import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import type { KeyPair } from '../../apiserver/tenants/pki.ts';
 import { openEgress } from '../../egress/index.ts';
-import { readGiven } from '../files/files.ts';
+import { readSecret } from '../files/files.ts';
 import { pairOf } from '../flags/readers/identity.ts';
 import { UsageError } from '../options.ts';
 import { STOP_SIGNALS } from '../process/signals.ts';
@@ -38,7 +37,7 @@ export async function egress(args: string[]): Promise<number> {
 }
 
 export function readEgressKey(file: string): string {
-  const key = readGiven('egress key file', file).trim();
+  const key = readSecret('egress key file', file).trim();
   if (key.length < MIN_KEY_LENGTH) throw new UsageError(`${file} must hold at least ${MIN_KEY_LENGTH} characters.`);
   if (/[\r\n]/.test(key)) throw new UsageError(`${file} must hold one line: the key is sent in an HTTP header.`);
   return key;
@@ -74,7 +73,6 @@ function options(args: string[]): { host: string; port: number; key: string; tls
   const values = flagsIn(args);
   const file = values['key-file'];
   if (file === undefined) throw new UsageError(USAGE);
-  if (!existsSync(file)) throw new UsageError(`--key-file names a file that does not exist.\n${USAGE}`);
   const key = readEgressKey(file);
   const port = Number(values.port);
   if (!Number.isInteger(port) || port < 1 || port > 65_535) throw new UsageError(`--port ${values.port} is no port.`);

@@ -26,14 +26,33 @@ const MAX_FINDINGS = 20;
 const warned = new Set<string>();
 
 /** The text of a file that a flag names; `what` is its name in the error. Throws UsageError where it cannot be read. */
-export function readGiven(what: string, path: string): string {
+export const readGiven = (what: string, path: string): string =>
+  readText(what, path, (error) => unreadableFile(what, path, error));
+
+/** Like `readGiven`, for a file that holds a secret of one line. */
+export const readSecret = (what: string, path: string): string =>
+  readText(what, path, (error) => unreadableSecret(what, path, error));
+
+function unreadableFile(what: string, path: string, error: unknown): UsageError {
+  if (isFileContents(path)) return new UsageError(`The ${what} must be the name of a file, not its contents.`);
+  return new UsageError(`The ${what} ${path} cannot be read: ${reasonOf(error as NodeJS.ErrnoException)}.`);
+}
+
+/** A secret of one line looks like a name, so the error shows `path` only if it exists. */
+export function unreadableSecret(what: string, path: string, error: unknown): UsageError {
+  if (existsSync(path)) return unreadableFile(what, path, error);
+  return new UsageError(
+    `The ${what} cannot be read: ${reasonOf(error as NodeJS.ErrnoException)}. Its name is not shown, in case you passed the file's contents.`,
+  );
+}
+
+function readText(what: string, path: string, unreadable: (error: unknown) => UsageError): string {
   return versionOf(path, () => {
     let text: string;
     try {
       text = decodeText(drained.get(path) ?? readBounded(path));
     } catch (error) {
-      if (isFileContents(path)) throw new UsageError(`The ${what} must be the name of a file, not its contents.`);
-      throw new UsageError(`The ${what} ${path} cannot be read: ${reasonOf(error as NodeJS.ErrnoException)}.`);
+      throw unreadable(error);
     }
     if (text.includes('\0'))
       throw new UsageError(`The ${what} ${path} is not text in UTF-8, or in UTF-16 with a byte order mark.`);
@@ -83,7 +102,9 @@ export function warn(what: string, path: string, finding: string): void {
 /** The text of a token file, empty without a path. Warns of likely mistakes. Throws UsageError. */
 export function readTokenFile(path: string | undefined): string {
   if (path === undefined) return '';
-  const text = readChecked('token file', path, parseTokenFile);
+  // A line of the file has commas, which a name seldom has.
+  const text = (path.includes(',') ? readSecret : readGiven)('token file', path);
+  parseFile('token file', path, () => parseTokenFile(text));
   const findings = tokenFileWarnings(text);
   for (const finding of findings.slice(0, MAX_FINDINGS)) warn('token file', path, finding);
   if (findings.length > MAX_FINDINGS) warn('token file', path, `and ${findings.length - MAX_FINDINGS} more warnings`);
@@ -126,8 +147,12 @@ export const wrongFile = (what: string, path: string, why: string): UsageError =
 /** What `parse` makes of a file that a flag names; it throws with the reason. Throws UsageError. */
 export function readParsed<T>(what: string, path: string, parse: (text: string) => T): T {
   const text = readGiven(what, path);
+  return parseFile(what, path, () => parse(text));
+}
+
+function parseFile<T>(what: string, path: string, parse: () => T): T {
   try {
-    return parse(text);
+    return parse();
   } catch (error) {
     throw wrongFile(what, path, (error as Error).message);
   }

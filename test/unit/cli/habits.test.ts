@@ -110,7 +110,7 @@ describe('a suggestion follows', () => {
     const key = `-${'secret'.repeat(6)}`;
     for (const flag of ['--key-file', '--key-file='])
       await expect(egress([flag, key])).rejects.toThrow(/^(?!.*secret)An unknown argument begins with/s);
-    await expect(egress([`--key-file=${key}`])).rejects.toThrow(/^(?!.*secret)--key-file names a file that does not/s);
+    await expect(egress([`--key-file=${key}`])).rejects.toThrow(/^(?!.*secret)The egress key file cannot be read/s);
   });
 
   test('an option and its value in one argument, and the value is not printed', async () => {

@@ -26,9 +26,23 @@ export const guards: Guard[] = [
   {
     guard: "a file's contents in place of its name are not printed",
     file: 'src/local/usage.ts',
-    find: '/\\n.|-----BEGIN/s.test(value)',
-    replace: 'false',
+    find: '/\\n.|-----BEGIN|',
+    replace: '/',
     test: "test/unit/local/files.test.ts > a flag that is refused or invalid does not print a file's contents",
+  },
+  {
+    guard: "a secret of one line in place of its file's name is not printed",
+    file: 'src/local/files/files.ts',
+    find: 'if (existsSync(path)) return unreadableFile',
+    replace: 'return unreadableFile',
+    test: 'test/unit/cli/secret-files.test.ts > a secret in place of the root key file is not printed',
+  },
+  {
+    guard: "a kubeconfig's text is not printed as a list of files",
+    file: 'src/cli/shared/kubeconfig.ts',
+    find: ' || isFileContents(list)',
+    replace: '',
+    test: "test/unit/cli/secret-files.test.ts > a kubeconfig's text in place of its name is not printed",
   },
   {
     guard: "a stray URL's credentials are not printed",

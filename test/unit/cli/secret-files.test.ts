@@ -1,0 +1,31 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { findRootKeys } from '../../../src/cli/backup/keys.ts';
+import { loadKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
+import { secretOf } from '../../../src/cli/snapshot/source.ts';
+import { readEgressKey } from '../../../src/local/commands/egress.ts';
+import { readSecret, readTokenFile } from '../../../src/local/files/files.ts';
+import { fileFolder } from '../../support/temporary.ts';
+
+const folder = fileFolder();
+
+test.each([
+  ['root key file', (value) => findRootKeys(folder, value)],
+  ['egress key file', readEgressKey],
+  ['key file', (keyFile) => secretOf({ keyFile })],
+  ['token file', (token) => readTokenFile(`${token},ann,1`)],
+])('a secret in place of the %s is not printed', (what, read) => {
+  for (const value of ['hunter2', 'hunter2/hunter2=', join(folder, 'hunter2')])
+    expect(() => read(value)).toThrow(new RegExp(`^(?!.*hunter2)The ${what} cannot be read: no such file`));
+});
+
+test('the error names a file of secrets that exists', () => {
+  expect(() => readSecret('key file', folder)).toThrow(`The key file ${folder} cannot be read: it is a directory.`);
+});
+
+test("a kubeconfig's text in place of its name is not printed", () => {
+  const yaml = 'users:\n- user:\n    token: hunter2\n'.repeat(10);
+  for (const text of [yaml, '{"users":[{"user":{"token":"hunter2"}}]}', btoa(yaml)])
+    for (const value of [text, join(folder, text)])
+      expect(() => loadKubeconfig(value)).toThrow(/^The kubeconfig must be the name of a file, not its contents\.$/);
+});
