@@ -26,12 +26,24 @@ const MAX_FINDINGS = 20;
 const warned = new Set<string>();
 
 /** The text of a file that a flag names; `what` is its name in the error. Throws UsageError where it cannot be read. */
-export const readGiven = (what: string, path: string): string =>
-  readText(what, path, (error) => unreadableFile(what, path, error));
+export function readGiven(what: string, path: string, unreadable: typeof unreadableFile = unreadableFile): string {
+  return versionOf(path, () => {
+    let text: string;
+    try {
+      text = decodeText(drained.get(path) ?? readBounded(path));
+    } catch (error) {
+      throw unreadable(what, path, error);
+    }
+    if (text.includes('\0'))
+      throw new UsageError(`The ${what} ${path} is not text in UTF-8, or in UTF-16 with a byte order mark.`);
+    const line = text.split('\n').findIndex((content) => content.includes('\ufffd')) + 1;
+    if (line > 0) warn(what, path, `line ${line}: invalid bytes are read as U+FFFD; save the file as UTF-8`);
+    return text;
+  });
+}
 
 /** Like `readGiven`, for a file that holds a secret of one line. */
-export const readSecret = (what: string, path: string): string =>
-  readText(what, path, (error) => unreadableSecret(what, path, error));
+export const readSecret = (what: string, path: string): string => readGiven(what, path, unreadableSecret);
 
 function unreadableFile(what: string, path: string, error: unknown): UsageError {
   if (isFileContents(path)) return new UsageError(`The ${what} must be the name of a file, not its contents.`);
@@ -44,22 +56,6 @@ export function unreadableSecret(what: string, path: string, error: unknown): Us
   return new UsageError(
     `The ${what} cannot be read: ${reasonOf(error as NodeJS.ErrnoException)}. Its name is not shown, in case you passed the file's contents.`,
   );
-}
-
-function readText(what: string, path: string, unreadable: (error: unknown) => UsageError): string {
-  return versionOf(path, () => {
-    let text: string;
-    try {
-      text = decodeText(drained.get(path) ?? readBounded(path));
-    } catch (error) {
-      throw unreadable(error);
-    }
-    if (text.includes('\0'))
-      throw new UsageError(`The ${what} ${path} is not text in UTF-8, or in UTF-16 with a byte order mark.`);
-    const line = text.split('\n').findIndex((content) => content.includes('\ufffd')) + 1;
-    if (line > 0) warn(what, path, `line ${line}: invalid bytes are read as U+FFFD; save the file as UTF-8`);
-    return text;
-  });
 }
 
 function reasonOf({ code, errno = 0, message }: NodeJS.ErrnoException): string {
