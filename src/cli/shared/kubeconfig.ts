@@ -33,10 +33,12 @@ const oidcProvider = v.object({ name: v.literal('oidc'), config: v.object({ 'id-
 
 /** A file, or a list as in KUBECONFIG, in which missing files are skipped. */
 function filesOf(list: string): string[] {
-  if (existsSync(list) || !list.includes(delimiter) || isFileContents(list)) return [list];
+  if (existsSync(list) || !list.includes(delimiter)) return [list];
   const files = [...new Set(list.split(delimiter))].filter(existsSync);
-  if (files.length === 0) throw new UsageError(`None of the kubeconfig files ${list} exists.`);
-  return files;
+  if (files.length > 0) return files;
+  // Reading it fails with an error that does not print it.
+  if (isFileContents(list)) return [list];
+  throw new UsageError(`None of the kubeconfig files ${list} exists.`);
 }
 
 function blaming<T>(name: string, work: () => T): T {

@@ -1,11 +1,11 @@
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { findRootKeys } from '../../../src/cli/backup/keys.ts';
 import { loadKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
 import { secretOf } from '../../../src/cli/snapshot/source.ts';
 import { readEgressKey } from '../../../src/local/commands/egress.ts';
 import { readSecret, readTokenFile } from '../../../src/local/files/files.ts';
-import { fileFolder } from '../../support/temporary.ts';
+import { fileFolder, temporaryFolder } from '../../support/temporary.ts';
 
 const folder = fileFolder();
 
@@ -28,4 +28,15 @@ test("a kubeconfig's text in place of its name is not printed", () => {
   for (const text of [yaml, '{"users":[{"user":{"token":"hunter2"}}]}', btoa(yaml)])
     for (const value of [text, join(folder, text)])
       expect(() => loadKubeconfig(value)).toThrow(/^The kubeconfig must be the name of a file, not its contents\.$/);
+});
+
+test('a list of kubeconfigs is read although a long name in it looks like base64', () => {
+  const config = {
+    'current-context': 'a',
+    contexts: [{ name: 'a', context: { cluster: 'a' } }],
+    clusters: [{ name: 'a', cluster: { server: 'https://a.test' } }],
+  };
+  const file = join(temporaryFolder({ config: JSON.stringify(config) }), 'config');
+  const list = ['missing/'.repeat(40), file].join(delimiter);
+  expect(loadKubeconfig(list).connection.server).toBe('https://a.test');
 });

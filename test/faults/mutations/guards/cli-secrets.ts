@@ -40,7 +40,7 @@ export const guards: Guard[] = [
   {
     guard: "a kubeconfig's text is not printed as a list of files",
     file: 'src/cli/shared/kubeconfig.ts',
-    find: ' || isFileContents(list)',
+    find: 'if (isFileContents(list)) return [list];',
     replace: '',
     test: "test/unit/cli/secret-files.test.ts > a kubeconfig's text in place of its name is not printed",
   },
