@@ -1,3 +1,5 @@
+import type { Congestion } from '../../src/controllers/runtime/congestion.ts';
+
 const PARALLEL = 32;
 /** As in client-go, further events are dropped. */
 const MAX_QUEUED = 1_000;
@@ -6,9 +8,11 @@ const MAX_QUEUED = 1_000;
 export class EventSink {
   readonly #queued: { name: string; write: () => Promise<void> }[] = [];
   readonly #writing = new Set<string>();
+  readonly #congestion: Congestion;
   readonly #onIdle: () => void;
 
-  constructor(onIdle: () => void) {
+  constructor(congestion: Congestion, onIdle: () => void) {
+    this.#congestion = congestion;
     this.#onIdle = onIdle;
   }
 
@@ -23,7 +27,7 @@ export class EventSink {
   }
 
   #fill(): void {
-    while (this.#writing.size < PARALLEL) {
+    while (this.#writing.size < Math.min(PARALLEL, this.#congestion.limit)) {
       const index = this.#queued.findIndex(({ name }) => !this.#writing.has(name));
       if (index < 0) return;
       const { name, write } = this.#queued.splice(index, 1)[0]!;

@@ -1,4 +1,5 @@
 import { handleRow, rowOf } from '../../src/controllers/dispatch.ts';
+import { Congestion } from '../../src/controllers/runtime/congestion.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import { resultOf } from '../../src/controllers/runtime/outcome.ts';
 import { type Job, STALL_MS, StepPool } from '../../src/controllers/runtime/step-pool.ts';
@@ -71,10 +72,12 @@ export class ControlLoopsObject {
   readonly #alarm: LoopAlarm;
   readonly #standby: Standby | undefined;
   readonly #acknowledgements = new Acknowledgements();
-  readonly #events = new EventSink(() => this.#wake?.());
+  readonly #congestion = new Congestion(() => this.#now());
+  readonly #events = new EventSink(this.#congestion, () => this.#wake?.());
   readonly #pool = new StepPool({
     now: () => this.#now(),
     mayStart: () => !this.#exhausted,
+    limit: () => this.#congestion.limit,
     ended: (isLate) => (isLate ? this.#ctx.waitUntil(this.#run(false)) : this.#wake?.()),
   });
   readonly #usesTimers: boolean;
@@ -97,7 +100,7 @@ export class ControlLoopsObject {
     this.#ctx = ctx;
     this.#connection = connection;
     this.#usesTimers = usesTimers;
-    this.#runs = new RunFactory(connection, ctx.storage, this.#events, () => !this.#purged);
+    this.#runs = new RunFactory(connection, ctx.storage, this.#events, this.#congestion, () => !this.#purged);
     const { deployment, sizeReports } = connection;
     this.#state = openState(ctx.storage, connection);
     this.#alarm = new LoopAlarm(
@@ -309,7 +312,6 @@ export class ControlLoopsObject {
   async #readOutbox({ overhead }: Supervisor, window: number, notOlderThan: Revision | undefined): Promise<Row[]> {
     const clusters = this.#clusters;
     const limit = window + (clusters?.heldRows ?? 0);
-    const startedAt = this.#now();
     const outbox = this.#connection.outbox.work(limit, notOlderThan);
     if (clusters !== undefined) {
       const started = await clusters.poll(outbox.then((rows) => rows.filter(({ loop }) => loop === 'cluster')));
@@ -317,7 +319,6 @@ export class ControlLoopsObject {
       if (clusters.busy) await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     }
     const rows = await outbox;
-    this.#pool.noteRead(this.#now() - startedAt);
     overhead.charge(READ_COST + rows.length * COST_PER_OUTBOX_ROW);
     return rows.flatMap(rowOf);
   }
@@ -427,7 +428,8 @@ export class ControlLoopsObject {
   }
 
   #acknowledge(supervisor: Supervisor): Promise<void> {
-    return this.#acknowledgements.flush(this.#queue, this.#runs.connect(supervisor, {}).keyspace);
+    const { keyspace } = this.#runs.connect(supervisor, {});
+    return this.#congestion.observe(this.#acknowledgements.flush(this.#queue, keyspace));
   }
 
   #jobOf(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Job {

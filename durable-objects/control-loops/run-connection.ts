@@ -38,7 +38,7 @@ export interface RunOptions {
   /** All calls to peers from one Durable Object share its connections, also those of the API calls that it serves. */
   peers: ConnectionQueue;
   slice: Slice;
-  shared: Pick<Run, 'store' | 'views' | 'eventFilter' | 'locks' | 'record' | 'placementHeldUntil'>;
+  shared: Pick<Run, 'store' | 'views' | 'eventFilter' | 'locks' | 'congestion' | 'record' | 'placementHeldUntil'>;
   notes: (onRead: (bytes: number) => void) => Run['notes'];
   /** A read, an API call or a computation has ended. */
   onProgress?: () => void;

@@ -1,6 +1,7 @@
 import { ConnectionQueue } from '../../src/apiserver/outbound/connection-queue.ts';
 import { AdvisoryLocks } from '../../src/controllers/runtime/advisory-locks.ts';
 import { ControllerClient } from '../../src/controllers/runtime/client.ts';
+import type { Congestion } from '../../src/controllers/runtime/congestion.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import { EventFilter } from '../../src/controllers/runtime/event-filter.ts';
 import { Notes } from '../../src/controllers/runtime/notes.ts';
@@ -25,6 +26,7 @@ export class RunFactory {
   readonly #connection: LoopConnection;
   readonly #storage: DurableObjectStorage;
   readonly #events: EventSink;
+  readonly #congestion: Congestion;
   readonly #mayStore: () => boolean;
   readonly #peers = new ConnectionQueue(RESERVED_CONNECTIONS);
   readonly #slice = new Slice();
@@ -35,8 +37,15 @@ export class RunFactory {
   #views!: ViewCache;
   #epoch = FIRST_EPOCH.revision;
 
-  constructor(connection: LoopConnection, storage: DurableObjectStorage, events: EventSink, mayStore: () => boolean) {
+  constructor(
+    connection: LoopConnection,
+    storage: DurableObjectStorage,
+    events: EventSink,
+    congestion: Congestion,
+    mayStore: () => boolean,
+  ) {
     [this.#connection, this.#storage, this.#events, this.#mayStore] = [connection, storage, events, mayStore];
+    this.#congestion = congestion;
     this.#viewStore = new ViewStore(storage, mayStore);
     this.enter(this.#epoch);
   }
@@ -66,6 +75,7 @@ export class RunFactory {
       placementHeldUntil: (payer) => (budget.limit === Infinity ? 0 : budget.hold(placementOf(payer))),
       eventFilter: this.#eventFilter,
       locks: this.#locks,
+      congestion: this.#congestion,
       record: async (name, write) => (awaitsEvents ? write() : this.#events.add(name, write)),
     };
     const notes: RunOptions['notes'] = (onRead) =>

@@ -13,7 +13,7 @@ const claims = core('persistentvolumeclaims');
 export async function createEphemeralClaims(cluster: ControllerClient, item: string): Promise<Outcome> {
   const pod = await cluster.getItem(core('pods'), item);
   if (pod === undefined || isDeleting(pod)) return 'done';
-  await writeAll(ephemeralVolumesOf(pod), (volume) => ensureClaim(cluster, pod, volume));
+  await writeAll(cluster, ephemeralVolumesOf(pod), (volume) => ensureClaim(cluster, pod, volume));
   return 'done';
 }
 

@@ -107,7 +107,7 @@ class Collection {
       else if (awaited && (await this.#ownership.hasDependents(object.uid))) parents.push(object);
       else await this.#delete(object, propagationOf(object));
     };
-    await writeAll(dependents, collectOne, { sizeOf: ({ object }) => object.bytes });
+    await writeAll(this.#cluster, dependents, collectOne, { sizeOf: ({ object }) => object.bytes });
     for (const [i, parent] of parents.entries()) {
       if (i > 0 && i % PARENTS_PER_STEP === 0) await this.#cluster.pause();
       await this.#deleteForeground(parent);
@@ -129,7 +129,9 @@ class Collection {
       const others = dependent.owners.filter(({ uid }) => uid !== owner.uid);
       await this.#setOwners(dependent, others);
     };
-    await this.#ownership.eachPage(owner.uid, (page) => writeAll(page, release, { sizeOf: ({ bytes }) => bytes }));
+    await this.#ownership.eachPage(owner.uid, (page) =>
+      writeAll(this.#cluster, page, release, { sizeOf: ({ bytes }) => bytes }),
+    );
     // A dependent that appeared behind the cursor would be deleted with the owner.
     if (await this.#ownership.someDependent(owner.uid, () => true)) return 'later';
     await this.#removeFinalizer(owner, ORPHAN);

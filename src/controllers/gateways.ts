@@ -44,6 +44,7 @@ async function warnOf(cluster: ControllerClient, object: KubeObject, problems: P
 async function write(cluster: ControllerClient, row: Resource, updates: Update[]): Promise<void> {
   const due = updates.filter(({ object, status }) => status === undefined || !deepEqual(status, object.status));
   const failed = await attemptAll(
+    cluster,
     due,
     async ({ object, status }) => status && cluster.updateStatus(row, object, status),
   );

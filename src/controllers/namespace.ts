@@ -111,7 +111,9 @@ async function emptyAll(
   }
   const faults = new Map<Resource, Fault>();
   const cursors = new Map<Resource, string | undefined>();
-  await writeAll(filled, async (row) => cursors.set(row, await deletePage(cluster, row, namespace, '', faults)));
+  await writeAll(cluster, filled, async (row) =>
+    cursors.set(row, await deletePage(cluster, row, namespace, '', faults)),
+  );
   for (const row of filled) {
     for (
       let after = cursors.get(row);
@@ -154,6 +156,7 @@ async function deletePage(
     keys = records.map(({ key }) => key);
   });
   await writeAll(
+    cluster,
     keys,
     async (key) => {
       if (await goesOn())

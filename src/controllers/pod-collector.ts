@@ -59,6 +59,7 @@ async function collectFrom(cluster: ControllerClient, name: string, isOrphaned: 
     if (isOrphaned || isDeleting(pod)) found.push(structuredClone({ namespace, name: podName }));
   });
   await writeAll(
+    cluster,
     found,
     async ({ namespace, name: podName }) => {
       const [cause, pod] = await Promise.all([readCause(), cluster.get(pods, namespace, podName)]);

@@ -60,7 +60,7 @@ async function syncPod(cluster: ControllerClient, pod: KubeObject): Promise<Outc
   const before = objects(at(pod, 'status', 'resourceClaimStatuses'));
   const generated = await generatedClaims(cluster, pod);
   const statuses = new Map(before.map((status) => [status.name, status]));
-  await writeAll(podClaimsOf(pod), async ({ name, resourceClaimTemplateName: template }) => {
+  await writeAll(cluster, podClaimsOf(pod), async ({ name, resourceClaimTemplateName: template }) => {
     const known = statuses.get(name);
     // A status without a claim says that none is needed.
     if (template === undefined || (known !== undefined && known.resourceClaimName === undefined)) return;
@@ -142,7 +142,7 @@ async function createClaim(
 /** For a pod that got its node without the scheduler. */
 async function reserveClaims(cluster: ControllerClient, pod: KubeObject): Promise<void> {
   const { namespace = '', name, uid } = pod.metadata;
-  await writeAll([...new Set(resourceClaimNames(pod))], async (claimName) => {
+  await writeAll(cluster, [...new Set(resourceClaimNames(pod))], async (claimName) => {
     const claim = await cluster.get(claims, namespace, claimName);
     if (claim === undefined || isDeleting(claim) || !isAllocated(claim)) return;
     const consumers = consumersOf(claim);

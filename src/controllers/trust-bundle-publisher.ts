@@ -34,6 +34,7 @@ export async function publishTrustBundle(cluster: ControllerClient): Promise<voi
   }
   const names = await cluster.names(bundles, { selector: fieldIs('spec.signerName', SERVING_SIGNER) });
   await writeAll(
+    cluster,
     names.filter((other) => other !== name),
     (other) => unlessMissing(cluster.api.delete(pathOf(bundles, '', other), {})),
   );

@@ -12,6 +12,8 @@ export interface PoolOptions<T> {
   sizeOf?: (item: T) => number;
   /** Writes that take longer than `ms` give up their places, until `maxPending` are in flight. */
   stall?: { ms: number; maxPending: number };
+  /** A further bound on the writes in flight, which may change. At least 1. */
+  limit?: () => number;
   /** Whether no further write starts after this error. By default none does. */
   stopsAt?: (error: unknown) => boolean;
   /** Releases the memory of a request that the runtime cancels. */
@@ -41,7 +43,14 @@ async function settle<R>(
 export async function runWrites<T, R>(
   items: readonly T[],
   write: (item: T, index: number) => Promise<R>,
-  { concurrency = MAX_WRITES, sizeOf = () => 0, stall, stopsAt = () => true, signal }: PoolOptions<T> = {},
+  {
+    concurrency = MAX_WRITES,
+    sizeOf = () => 0,
+    stall,
+    limit = () => Infinity,
+    stopsAt = () => true,
+    signal,
+  }: PoolOptions<T> = {},
 ): Promise<PromiseSettledResult<R>[]> {
   const results: Promise<PromiseSettledResult<R>>[] = [];
   const maxPending = stall?.maxPending ?? concurrency;
@@ -59,7 +68,7 @@ export async function runWrites<T, R>(
   for (const [index, item] of items.entries()) {
     const size = sizeOf(item);
     const share = Math.min(size, maxShare);
-    while (pending >= places || bytes + share > MAX_BYTES) {
+    while (pending >= Math.min(places, limit()) || bytes + share > MAX_BYTES) {
       changed = Promise.withResolvers();
       await changed.promise;
     }

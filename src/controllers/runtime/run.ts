@@ -1,4 +1,5 @@
 import type { AdvisoryLocks } from './advisory-locks.ts';
+import type { Congestion } from './congestion.ts';
 import type { LoopConnection } from './connection.ts';
 import type { EventFilter } from './event-filter.ts';
 import type { Notes } from './notes.ts';
@@ -24,6 +25,7 @@ export interface Run {
   views: ViewCache;
   eventFilter: EventFilter;
   locks: AdvisoryLocks;
+  congestion: Congestion;
   /** 0 if the workload can pay for placing a pod, or else when to ask again. */
   placementHeldUntil(payer: PodOwner): number;
   /** Writes an event, usually after this has returned. `write` must not reject. */

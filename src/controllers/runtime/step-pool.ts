@@ -4,8 +4,6 @@
 const MAX_BUSY = 32;
 /** A step that has waited this long for one call, as for a webhook, gives up its place. */
 export const STALL_MS = 500;
-/** While storage is slow, a step must also have waited this many of its reads: more steps would make it slower still. */
-const STALL_READS = 4;
 /** Of busy and stalled steps together, which hold memory. */
 const MAX_PER_QUEUE = 48;
 const MAX_STEPS = 128;
@@ -29,6 +27,8 @@ interface Step {
 interface Hooks {
   now(): number;
   mayStart(): boolean;
+  /** See `Congestion.limit`. */
+  limit(): number;
   ended(isLate: boolean): void;
 }
 
@@ -38,7 +38,6 @@ export class StepPool {
   /** By queue, with the next job last. */
   #pending = new Map<string, { job: Job; rank: number }[]>();
   #batch = 0;
-  #readMs = 0;
   #activity = 0;
 
   /** `ended` learns whether the step was one of an earlier batch. */
@@ -75,11 +74,6 @@ export class StepPool {
     return Promise.all(this.#steps.values());
   }
 
-  /** Takes the duration of a read from storage. A slow one counts for a while, because load comes in waves. */
-  noteRead(ms: number): void {
-    this.#readMs = Math.max(ms, this.#readMs / 2);
-  }
-
   /** Starts the jobs in their order. */
   start(jobs: readonly Job[]): void {
     const ranked = jobs.map((job, index) => ({ job, rank: job.alone ? index - jobs.length : index }));
@@ -101,7 +95,7 @@ export class StepPool {
   }
 
   #isStalled({ activeAt }: Step): boolean {
-    return this.#hooks.now() - activeAt >= Math.max(STALL_MS, STALL_READS * this.#readMs);
+    return this.#hooks.now() - activeAt >= STALL_MS;
   }
 
   #fill(): void {
@@ -129,9 +123,10 @@ export class StepPool {
     const busy = steps.filter((step) => !this.#isStalled(step));
     if (busy.some(({ job }) => job.alone)) return undefined;
     const heads = [...this.#pending.values()].map((pending) => pending.at(-1)!).sort((a, b) => a.rank - b.rank);
+    const perQueue = Math.min(MAX_PER_QUEUE, this.#hooks.limit());
     const next = heads.find(({ job: { queue } }) => {
       const own = steps.filter(({ job }) => job.queue === queue).length;
-      return own === 0 || (busy.length < MAX_BUSY && own < MAX_PER_QUEUE && steps.length < MAX_STEPS);
+      return own === 0 || (busy.length < MAX_BUSY && own < perQueue && steps.length < MAX_STEPS);
     })?.job;
     if (next === undefined || (next.alone && busy.length > 0)) return undefined;
     const pending = this.#pending.get(next.queue)!;

@@ -86,6 +86,7 @@ export const retryLater =
  * Returns the API's errors in the order of the items, and throws any other once all writes have ended.
  */
 export async function attemptAll<T>(
+  cluster: ControllerClient,
   items: readonly T[],
   send: (item: T, index: number) => Promise<unknown>,
   { sizeOf, concurrency = PARALLEL_WRITES, maxPending = sizeOf ? MAX_WRITES : MAX_PENDING }: Bounds<T> = {},
@@ -94,6 +95,7 @@ export async function attemptAll<T>(
   const results = await runWrites(items, async (item, index) => void (await send(item, index)), {
     ...(sizeOf ? { sizeOf } : { concurrency }),
     stall: { ms: STALL_MS, maxPending },
+    limit: () => cluster.connection.run.congestion.limit,
     stopsAt: (error) => !(error instanceof ApiError) || error.kind === 'throttled',
   });
   return results.flatMap((result, index) => {
@@ -105,10 +107,11 @@ export async function attemptAll<T>(
 
 /** As {@link attemptAll}, and then throws the first error, preferring a rejection. */
 export async function writeAll<T>(
+  cluster: ControllerClient,
   items: readonly T[],
   send: (item: T) => Promise<unknown>,
   bounds: Bounds<T> = { maxPending: MAX_WRITES },
 ): Promise<void> {
-  const errors = (await attemptAll(items, send, bounds)).map(({ error }) => error);
+  const errors = (await attemptAll(cluster, items, send, bounds)).map(({ error }) => error);
   if (errors.length > 0) throw errors.find(isRejection) ?? errors[0];
 }

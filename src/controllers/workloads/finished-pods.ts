@@ -63,7 +63,7 @@ export async function collectFinishedPods(cluster: ControllerClient): Promise<Ou
   const errors: unknown[] = [];
   for (let from = 0; from < doomed.length; from += DELETIONS_PER_STEP) {
     if (from > 0) await cluster.pause();
-    await writeAll(doomed.slice(from, from + DELETIONS_PER_STEP), ({ metadata }) =>
+    await writeAll(cluster, doomed.slice(from, from + DELETIONS_PER_STEP), ({ metadata }) =>
       cluster.delete(pods, { metadata }, { gracePeriodSeconds: 0 }),
     ).catch((error: unknown) => errors.push(error));
   }

@@ -149,7 +149,7 @@ export async function createPods(
       await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
     });
   };
-  const rejected = await slowStart(wanted.slice(0, BURST), create, options);
+  const rejected = await slowStart(cluster, wanted.slice(0, BURST), create, options);
   if (rejected.some(({ error }) => error.kind === 'terminating')) return undefined;
   return failureOf(rejected, component, 'create');
 }
@@ -176,6 +176,6 @@ export async function deletePods(
       if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
     });
   };
-  const rejected = await attemptAll(surplus.slice(0, BURST), remove, { maxPending: burstOf(owner) });
+  const rejected = await attemptAll(cluster, surplus.slice(0, BURST), remove, { maxPending: burstOf(owner) });
   return failureOf(rejected, component, 'delete');
 }

@@ -18,6 +18,7 @@ export interface SlowStart {
 
 /** Writes in batches that double until one item is accepted, so that a template that is always rejected costs one request. */
 export async function slowStart<T>(
+  cluster: ControllerClient,
   items: readonly T[],
   write: (item: T, index: number) => Promise<unknown>,
   { tolerated = 0, isProven = false }: SlowStart = {},
@@ -26,7 +27,7 @@ export async function slowStart<T>(
   for (let done = 0; done < items.length && rejected.length <= tolerated;) {
     const from = done;
     done += isProven || done > rejected.length ? PARALLEL_WRITES : Math.min(from + 1, PARALLEL_WRITES);
-    rejected.push(...(await attemptAll(items.slice(from, done), (item, i) => write(item, from + i))));
+    rejected.push(...(await attemptAll(cluster, items.slice(from, done), (item, i) => write(item, from + i))));
   }
   return rejected;
 }

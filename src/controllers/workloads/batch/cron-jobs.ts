@@ -56,7 +56,7 @@ async function runsOf(cluster: ControllerClient, cronJob: KubeObject): Promise<R
 async function deleteJobs(cluster: ControllerClient, cronJob: KubeObject, runs: readonly Run[]): Promise<Set<unknown>> {
   const guard = specGuard(cluster, cronJob);
   const deleted = new Set<unknown>();
-  const failures = await attemptAll(runs.slice(0, BURST), async ({ job, outcome }) => {
+  const failures = await attemptAll(cluster, runs.slice(0, BURST), async ({ job, outcome }) => {
     await guard();
     const { name, uid, resourceVersion } = job.metadata;
     // A running Job changes all the time. A finished one that changed may have left the history.
@@ -87,7 +87,7 @@ async function start(
     next = { ...history, active: history.active.filter(({ uid }) => !deleted.has(uid)) };
     if (next.active.length > 0) return next;
   }
-  const failures = await attemptAll([job], async () => {
+  const failures = await attemptAll(cluster, [job], async () => {
     await specGuard(cluster, cronJob)();
     const created = await cluster.api.create(pathOf(jobs, cronJob.metadata.namespace!), job);
     next = { ...next, active: [...next.active, referenceTo(created)], lastScheduleTime: time };

@@ -42,7 +42,7 @@ export async function releasePods(
   job: KubeObject | undefined,
   all: readonly KubeObject[],
 ): Promise<void> {
-  const failures = await attemptAll(all, (pod) => untrack(cluster, pod));
+  const failures = await attemptAll(cluster, all, (pod) => untrack(cluster, pod));
   if (failures.length > 0) await reportFailures(cluster, job ?? failures[0]!.item, component, failures, untrackFailure);
 }
 

@@ -36,7 +36,7 @@ async function create(
   let fruitless = 0;
   do {
     const before = created.length;
-    failures.push(...(await slowStart(wanted.slice(created.length + failures.length), write)));
+    failures.push(...(await slowStart(cluster, wanted.slice(created.length + failures.length), write)));
     fruitless = created.length > before ? 1 : fruitless + 1;
   } while (isIndexed(job) && fruitless < INDEXED_TRIES && created.length + failures.length < wanted.length);
   await reportFailures(cluster, job, component, failures, (cause) => ['FailedCreate', `Error creating: ${cause}`]);
@@ -66,7 +66,7 @@ async function remove(
     if (deleted.push(pod) <= EVENTS_PER_RUN)
       await inform(cluster, job, { component, reason: 'SuccessfulDelete', message });
   };
-  const failures = await attemptAll(all, write, { maxPending: burstOf(job) });
+  const failures = await attemptAll(cluster, all, write, { maxPending: burstOf(job) });
   // The pod may have been deleted meanwhile. The retry can tell that only if the status does not show the suspension.
   const race = failures.find(({ item, error }) => isLostRace(error) && untracking.has(item) && isSuspended(job));
   if (race !== undefined) throw race.error;

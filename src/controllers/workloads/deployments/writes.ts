@@ -113,7 +113,7 @@ async function reportRejectedSet(cluster: ControllerClient, deployment: KubeObje
 function deleteSets(cluster: ControllerClient, deployment: KubeObject, sets: readonly SetSummary[]): Promise<void> {
   const { namespace = '' } = deployment.metadata;
   const guard = specGuard(cluster, deployment);
-  return writeAll(sets, async ({ name, uid, resourceVersion }) => {
+  return writeAll(cluster, sets, async ({ name, uid, resourceVersion }) => {
     await guard();
     await cluster.delete(replicaSets, { metadata: { namespace, name } }, { preconditions: { uid, resourceVersion } });
   });
@@ -166,7 +166,7 @@ async function updateSets(
   const send = async (ofOneSet: readonly Update[]): Promise<void> => {
     for (const update of ofOneSet) await writer.update(update);
   };
-  const errors = await attemptAll([...Map.groupBy(updates, ({ to }) => to.name).values()], send);
+  const errors = await attemptAll(cluster, [...Map.groupBy(updates, ({ to }) => to.name).values()], send);
   for (const { error } of errors) {
     // After a lost race the status would be outdated too.
     if (!isRejection(error)) throw error;

@@ -148,6 +148,7 @@ async function evictDue(
 ): Promise<Eviction[]> {
   const [remaining, { now }] = [new Set(evictions), cluster];
   await writeAll(
+    cluster,
     evictions.filter((one) => one.at <= now),
     async (eviction) => {
       const { pod, cause, sources } = eviction;
@@ -172,7 +173,7 @@ async function reportAll(
     remaining.flatMap((eviction) => [...eviction.sources].map((source) => ({ source, eviction }))),
     ({ source }) => source,
   );
-  await writeAll(rules, async (rule) => {
+  await writeAll(cluster, rules, async (rule) => {
     if (effectOf(rule) === 'None' && isReported(rule)) return;
     const pending = (bySource.get(rule) ?? []).map(({ eviction }) => eviction);
     const counts = effectOf(rule) === 'None' ? await dryRun(cluster, rule, observed) : { pending };

@@ -54,8 +54,8 @@ async function applyPlan(
     slice.metadata.name
       ? cluster.api.write('PUT', pathTo(endpointSlices, slice), slice)
       : cluster.api.write('POST', pathOf(endpointSlices, owner.metadata.namespace!), slice);
-  const failures = await attemptAll(plan.put, put, SLICE_WRITES);
-  failures.push(...(await attemptAll(plan.remove, (slice) => deleteSlice(cluster, slice), SLICE_WRITES)));
+  const failures = await attemptAll(cluster, plan.put, put, SLICE_WRITES);
+  failures.push(...(await attemptAll(cluster, plan.remove, (slice) => deleteSlice(cluster, slice), SLICE_WRITES)));
   const describe = (cause: string): EventText => ({ component, ...sliceFailure(owner, cause) });
   await tryWrite(cluster, owner, describe, async () => {
     if (failures.length > 0) throw failures[0]!.error;
@@ -119,7 +119,7 @@ export async function mirrorEndpoints(cluster: ControllerClient, item: string): 
       'endpoint-slice-mirroring-controller',
       await cluster.meter.run(planMirroredSlices(source, slices)),
     );
-  await writeAll(slices, (slice) => deleteSlice(cluster, slice), SLICE_WRITES);
+  await writeAll(cluster, slices, (slice) => deleteSlice(cluster, slice), SLICE_WRITES);
   return 'done';
 }
 

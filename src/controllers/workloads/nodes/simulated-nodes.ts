@@ -137,6 +137,7 @@ async function apply(
 ): Promise<void> {
   const due = writes.filter(([, write]) => write !== undefined);
   await writeAll(
+    cluster,
     due,
     async ([name, write]) => {
       const node = await cluster.get(nodes, '', name);
@@ -184,7 +185,7 @@ export async function syncSimulatedNodes(cluster: ControllerClient): Promise<Out
   );
   // These nodes will not come back, so their pods need not wait for the pod collector.
   for (const { name } of removed) await collectPods(cluster, `orphaned/${name}`);
-  await writeAll([...missing], async (index) => {
+  await writeAll(cluster, [...missing], async (index) => {
     const node = generatedNode(index, config, cluster.now);
     await tryWrite(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
   });

@@ -94,7 +94,7 @@ export async function reserveClaims(
 ): Promise<void> {
   let resourceClaimName = extended?.resourceClaimName;
   try {
-    await writeAll(reservations, async ({ claim, planned }) => {
+    await writeAll(cluster, reservations, async ({ claim, planned }) => {
       const isFirst = planned !== undefined && planned.stored === undefined;
       if (isFirst) planned.stored = allocate(cluster, pod, planned, fence);
       const stored = await planned?.stored;

@@ -66,7 +66,7 @@ export async function evictVictims(
   progress: Progress,
 ): Promise<void> {
   const confirm = confirmation(cluster, preemption, progress);
-  await writeAll(preemption.victims, async (victim) => {
+  await writeAll(cluster, preemption.victims, async (victim) => {
     const pod = await cluster.get(pods, victim.shape.namespace, victim.name);
     if (pod?.metadata.uid !== victim.uid) return;
     if (nodeNameOf(pod) === '' && !progress.isBinding(victim.uid)) {

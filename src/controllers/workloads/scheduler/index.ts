@@ -40,12 +40,18 @@ async function carryOut(
   payers: Payers,
 ): Promise<boolean> {
   const batch = new WriteBatch(cluster, progress);
+  const isCongested = (): boolean => progress.writeCount >= cluster.connection.run.congestion.limit;
   let batches = 0;
   for await (const decision of decisions) {
     if (holds.has(decision.pod.uid) && (decision.type === 'wait' || decision.type === 'preempt')) continue;
     if (!needsWrite(decision)) {
       progress.record(decision, 'written', cluster.now);
       continue;
+    }
+    if (isCongested()) {
+      await batch.flush();
+      // A write that is still in progress requests the next run.
+      return batch.isOutdated || !progress.isWriting;
     }
     // The room that it lacks may be free after all, if a placement is refused.
     if (decision.type === 'preempt' && batch.hasPlacements) await batch.flush();
@@ -54,7 +60,7 @@ async function carryOut(
     const client = payers.clientFor(decision.pod);
     if (client !== undefined) batch.add(decision, client);
     else batch.isOutdated ||= decision.type !== 'wait';
-    if (batch.size < BATCH) continue;
+    if (batch.size < BATCH && !isCongested()) continue;
     await batch.flush();
     if (++batches >= BATCHES_PER_RUN) return true;
     if (batches % BATCHES_PER_STEP === 0) await cluster.pause(false);

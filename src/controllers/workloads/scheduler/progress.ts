@@ -86,6 +86,10 @@ export class Progress {
     return this.#writes.size > 0;
   }
 
+  get writeCount(): number {
+    return this.#writes.size;
+  }
+
   get hasFailures(): boolean {
     return this.#backoffs.size > 0;
   }

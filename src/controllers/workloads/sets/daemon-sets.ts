@@ -79,7 +79,7 @@ async function relabel(
   const moving = podsOf(observed).filter((pod) => hashes.has(revisionLabelOf(pod)));
   const metadata = { labels: { [REVISION_LABEL]: observed.hash } };
   await tryWrite(cluster, observed.set, COMPONENT, () =>
-    writeAll(moving, (pod) => cluster.patch(pods, pod, { metadata })),
+    writeAll(cluster, moving, (pod) => cluster.patch(pods, pod, { metadata })),
   );
   return moving.length > 0;
 }

@@ -114,7 +114,7 @@ export async function deleteRevisions(
 ): Promise<void> {
   const guard = specGuard(cluster, set);
   await tryWrite(cluster, set, component, () =>
-    writeAll(surplus, async ({ metadata }) => {
+    writeAll(cluster, surplus, async ({ metadata }) => {
       await guard();
       await cluster.delete(revisions, { metadata });
     }),

@@ -168,7 +168,7 @@ export async function applySteps(
       const [written] = await together(writePod(step), attemptEach(step, step.independent));
       succeeded &&= written;
     };
-    await attemptAll(some, runStep, { maxPending: burstOf(set) });
+    await attemptAll(cluster, some, runStep, { maxPending: burstOf(set) });
     return succeeded;
   };
   const { creations = [], others = [] } = Object.groupBy(steps, ({ pod }) =>

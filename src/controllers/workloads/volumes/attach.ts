@@ -150,7 +150,7 @@ export async function syncDisk(cluster: ControllerClient, disk: string): Promise
   const waits: Waits = new Map(noted.filter(([node]) => attached.has(node)));
   const context: Context = { cluster, disk, sites, waits, granted: new Set() };
   let due = Infinity;
-  const failures = await attemptAll(sites, async (site) => {
+  const failures = await attemptAll(cluster, sites, async (site) => {
     const next = await syncSite(context, site);
     due = Math.min(due, next);
   });

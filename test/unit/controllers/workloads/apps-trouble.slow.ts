@@ -84,7 +84,8 @@ async function addPolicy(type: 'validating' | 'mutating', resource: string, spec
 it('slow writes give up their places', async () => {
   const last = Promise.withResolvers<void>();
   const started: number[] = [];
-  await attemptAll([...Array(40).keys()], (index) => {
+  const uncongested = { connection: { run: { congestion: { limit: Infinity } } } } as never;
+  await attemptAll(uncongested, [...Array(40).keys()], (index) => {
     started.push(index);
     if (index === 39) last.resolve();
     return last.promise;

@@ -1,0 +1,59 @@
+/**
+ * Slows a cluster's controllers while commits are slow. They take a slow call for a slow webhook and start more beside it,
+ * which would overload storage further. The limit follows the commits that remove outbox rows, which no webhook delays.
+ */
+import { elapsedSince } from '../../util/elapsed.ts';
+
+/** A commit that takes this long halves the limit, at most once in this time. A call to a replica may take 2 to 4 s. */
+export const SLOW_COMMIT_MS = 1_500;
+/** Longer than it takes a kubelet's calls for a new pod to show in the commits. */
+export const DOUBLING_MS = 5_000;
+const FIRST_LIMIT = 16;
+const MIN_LIMIT = 2;
+
+export class Congestion {
+  readonly #now: () => number;
+  /** Oldest first. */
+  readonly #commits = new Set<{ startedAt: number }>();
+  #reduced: { at: number; limit: number } | undefined;
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  /** How many items one controller may run at a time, and how many writes each may have in flight. Usually Infinity. */
+  get limit(): number {
+    this.#review();
+    return Math.floor(this.#grown());
+  }
+
+  /** Times a commit. It counts as slow while it is still pending. */
+  async observe(pending: Promise<void>): Promise<void> {
+    const commit = { startedAt: this.#now() };
+    this.#commits.add(commit);
+    try {
+      await pending;
+    } finally {
+      this.#review();
+      this.#commits.delete(commit);
+    }
+  }
+
+  #grown(): number {
+    const reduced = this.#reduced;
+    return reduced === undefined ? Infinity : reduced.limit * 2 ** (this.#since(reduced.at) / DOUBLING_MS);
+  }
+
+  #review(): void {
+    const [oldest] = this.#commits;
+    const reduced = this.#reduced;
+    if (oldest === undefined || this.#now() - oldest.startedAt < SLOW_COMMIT_MS) return;
+    if (reduced !== undefined && this.#since(reduced.at) < SLOW_COMMIT_MS) return;
+    const limit = Math.max(MIN_LIMIT, Math.min(FIRST_LIMIT, this.#grown() / 2));
+    this.#reduced = { at: this.#now(), limit };
+  }
+
+  #since(time: number): number {
+    return elapsedSince(time, this.#now());
+  }
+}

@@ -1,0 +1,44 @@
+import type { Guard } from '../guards.ts';
+
+const SLOW = 'test/unit/controllers/congestion.test.ts > while commits take 3 s';
+const BINDS = `${SLOW} > the scheduler and its events have few writes in flight, and all pods are bound once it is over`;
+const COLLECTS = `${SLOW} > the pods of lost nodes are collected a few at a time, and all once it is over`;
+const LOOPS = 'durable-objects/control-loops/index.ts';
+
+export const guards: Guard[] = [
+  {
+    guard: 'slow commits limit the controllers',
+    file: LOOPS,
+    find: 'this.#congestion.observe(',
+    replace: '(',
+    test: BINDS,
+  },
+  {
+    guard: 'slow commits limit the items of a controller',
+    file: LOOPS,
+    find: 'limit: () => this.#congestion.limit',
+    replace: 'limit: () => Infinity',
+    test: COLLECTS,
+  },
+  {
+    guard: 'slow commits limit the writes of an item',
+    file: 'src/controllers/runtime/write.ts',
+    find: 'limit: () => cluster.connection.run.congestion.limit',
+    replace: 'limit: () => Infinity',
+    test: COLLECTS,
+  },
+  {
+    guard: 'slow commits limit the bindings',
+    file: 'src/controllers/workloads/scheduler/index.ts',
+    find: 'progress.writeCount >= cluster.connection.run.congestion.limit',
+    replace: 'false',
+    test: BINDS,
+  },
+  {
+    guard: 'slow commits limit the events',
+    file: 'durable-objects/control-loops/event-sink.ts',
+    find: 'Math.min(PARALLEL, this.#congestion.limit)',
+    replace: 'PARALLEL',
+    test: BINDS,
+  },
+];

@@ -1,0 +1,149 @@
+/** Controllers start more writes beside slow ones, unless it is storage that is slow. */
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { ControlLoopsObject } from '../../../durable-objects/control-loops/index.ts';
+import { Congestion, DOUBLING_MS, SLOW_COMMIT_MS } from '../../../src/controllers/runtime/congestion.ts';
+import { STALL_MS, StepPool } from '../../../src/controllers/runtime/step-pool.ts';
+import { createNode, NODES, PODS } from './objects.ts';
+import { addNode } from './workloads/scheduler-support.ts';
+import { APPS, items, template, workloadCluster } from './workloads/support.ts';
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+describe('the limit', () => {
+  function start() {
+    const clock = { now: 0 };
+    const congestion = new Congestion(() => clock.now);
+    const commit = Promise.withResolvers<void>();
+    const limitAfter = (ms: number): number => {
+      clock.now += ms;
+      return congestion.limit;
+    };
+    return { clock, congestion, commit, observed: congestion.observe(commit.promise), limitAfter };
+  }
+
+  test('does not exist while commits are quick', async () => {
+    const { commit, observed, limitAfter } = start();
+    expect(limitAfter(SLOW_COMMIT_MS - 1)).toBe(Infinity);
+    commit.resolve();
+    await observed;
+    expect(limitAfter(SLOW_COMMIT_MS)).toBe(Infinity);
+  });
+
+  test('falls while a commit is pending, however often it is read, and then rises', async () => {
+    const { congestion, commit, observed, limitAfter } = start();
+    const falling = Array.from({ length: 7 }, () => [limitAfter(SLOW_COMMIT_MS), congestion.limit]);
+    expect(falling).toEqual([16, 9, 6, 3, 2, 2, 2].map((limit) => [limit, limit]));
+    commit.resolve();
+    await observed;
+    expect(Array.from({ length: 4 }, () => limitAfter(DOUBLING_MS))).toEqual([4, 8, 16, 32]);
+  });
+
+  test('counts a slow commit that failed, and no longer waits for it', async () => {
+    const { clock, commit, observed, limitAfter } = start();
+    clock.now += SLOW_COMMIT_MS;
+    commit.reject(new Error('timed out'));
+    await expect(observed).rejects.toThrow('timed out');
+    expect([limitAfter(0), limitAfter(DOUBLING_MS)]).toEqual([16, 32]);
+  });
+});
+
+test.each([
+  [Infinity, 48],
+  [4, 4],
+])('with a limit of %d, a controller has %d waiting steps', (limit, steps) => {
+  let now = 0;
+  const pool = new StepPool({ now: () => now, mayStart: () => true, limit: () => limit, ended: () => undefined });
+  const job = { queue: 'q', alone: false, run: () => new Promise<void>(() => undefined), blocked: () => undefined };
+  for (let pass = 0; pass < 4; pass++, now += STALL_MS) {
+    pool.start(Array(100).fill(job));
+    pool.close();
+  }
+  expect(pool.size).toBe(steps);
+});
+
+describe('while commits take 3 s', () => {
+  const COMMIT_MS = 3_000;
+  const COUNT = 40;
+
+  /** Real loops on a fake clock. Their API calls that match `counted` take as long as a commit. */
+  async function slowCluster(counted: RegExp) {
+    const cluster = await workloadCluster();
+    await addNode(cluster, 'n');
+    await cluster.settle();
+    vi.useFakeTimers({
+      now: cluster.connection.now(),
+      toFake: ['Date', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'],
+    });
+    const state = { delayMs: COMMIT_MS, pending: 0, peak: 0 };
+    const delay = () => state.delayMs > 0 && new Promise((resolve) => setTimeout(resolve, state.delayMs));
+    const api = async (request: Request): Promise<Response> => {
+      if (!counted.test(`${request.method} ${request.url}`)) return cluster.connection.api(request);
+      state.peak = Math.max(state.peak, ++state.pending);
+      await delay();
+      return cluster.connection.api(request).finally(() => state.pending--);
+    };
+    const keyspace = {
+      get: cluster.keyspace.get.bind(cluster.keyspace),
+      list: cluster.keyspace.list.bind(cluster.keyspace),
+      async propose(...proposal: Parameters<typeof cluster.keyspace.propose>) {
+        if (proposal[0].operations.every(({ type }) => type === 'done')) await delay();
+        return cluster.keyspace.propose(...proposal);
+      },
+    };
+    const nothing = async () => undefined;
+    const methods = ['get', 'put', 'delete', 'sync', 'getAlarm', 'setAlarm', 'deleteAlarm'];
+    const ctx = { storage: Object.fromEntries(methods.map((name) => [name, nothing])), waitUntil: nothing };
+    const connection = Object.setPrototypeOf({ api, keyspace, now: () => new Date() }, cluster.connection);
+    const loops = new ControlLoopsObject(ctx as never, connection, undefined, true);
+    let others = 0;
+    /** Other work keeps arriving, as in any busy cluster. */
+    const pass = async (ms: number): Promise<void> => {
+      for (let elapsed = 0; elapsed < ms; elapsed += 50) {
+        if (elapsed % 1_000 === 0) {
+          const spec = {
+            replicas: 0,
+            selector: { matchLabels: { app: 'other' } },
+            template: template({ app: 'other' }),
+          };
+          await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: `other-${others++}` }, spec });
+          await loops.fetch(new Request('http://loops/t/poke', { method: 'POST' }));
+        }
+        await vi.advanceTimersByTimeAsync(50);
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    };
+    return { cluster, state, pass };
+  }
+
+  const names = Array.from({ length: COUNT }, (_, i) => `p-${i}`);
+  const podSpec = { containers: [{ name: 'c', image: 'i' }] };
+
+  test('the scheduler and its events have few writes in flight, and all pods are bound once it is over', async () => {
+    const { cluster, state, pass } = await slowCluster(/POST .*\/(binding|events)$/);
+    await pass(15_000);
+    for (const name of names) await cluster.api.create(PODS, { metadata: { name }, spec: podSpec });
+    await pass(12_000);
+    expect(state.peak).toBeGreaterThan(1);
+    expect(state.peak).toBeLessThanOrEqual(8);
+    state.delayMs = 0;
+    await pass(6_000);
+    expect((await items(cluster, PODS)).map(({ spec }) => spec.nodeName)).toEqual(names.map(() => 'n'));
+  });
+
+  test('the pods of lost nodes are collected a few at a time, and all once it is over', async () => {
+    const { cluster, state, pass } = await slowCluster(/PATCH .*\/pods\/.*\/status$/);
+    const lost = ['a', 'b', 'c', 'd', 'e'];
+    for (const node of lost) await createNode(cluster, node);
+    for (const [i, name] of names.entries())
+      await cluster.api.create(PODS, { metadata: { name }, spec: { ...podSpec, nodeName: lost[i % lost.length]! } });
+    for (const node of lost) await cluster.api.delete(`${NODES}/${node}`, {});
+    await pass(52_000);
+    expect(state.peak).toBeGreaterThan(1);
+    expect(state.peak).toBeLessThanOrEqual(9);
+    state.delayMs = 0;
+    await pass(6_000);
+    expect(await items(cluster, PODS)).toEqual([]);
+  });
+});
