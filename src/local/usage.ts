@@ -25,7 +25,8 @@ export const printableArgument = (arg: string): string =>
     .replace(/(?<=\S)\s.*/s, ' …');
 
 /**
- * Whether a flag's value looks like a file's contents, given where its name was meant: several lines, PEM, JSON or long
- * base64. No error may print those.
+ * Whether a flag's value looks like a file's contents, given where its name was meant: several lines, PEM (also in base64),
+ * JSON, YAML or long base64. No error may print those.
  */
-export const isFileContents = (value: string): boolean => /\n.|-----BEGIN|\{\s*"|[\w+/=-]{256}/s.test(value);
+export const isFileContents = (value: string): boolean =>
+  /\n.|-----BEGIN|LS0tLS1CRUdJT|: |\{\s*"|[\w+/=-]{256}/s.test(value);

@@ -4,7 +4,7 @@ import { findRootKeys } from '../../../src/cli/backup/keys.ts';
 import { loadKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
 import { secretOf } from '../../../src/cli/snapshot/source.ts';
 import { readEgressKey } from '../../../src/local/commands/egress.ts';
-import { readSecret, readTokenFile } from '../../../src/local/files/files.ts';
+import { readGiven, readSecret, readTokenFile } from '../../../src/local/files/files.ts';
 import { fileFolder, temporaryFolder } from '../../support/temporary.ts';
 
 const folder = fileFolder();
@@ -23,9 +23,16 @@ test('the error names a file of secrets that exists', () => {
   expect(() => readSecret('key file', folder)).toThrow(`The key file ${folder} cannot be read: it is a directory.`);
 });
 
+test('a short key in base64 in place of its name is not printed', () => {
+  const key = btoa('-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----');
+  expect(() => readGiven('signing key', key)).toThrow(
+    /^The signing key must be the name of a file, not its contents\.$/,
+  );
+});
+
 test("a kubeconfig's text in place of its name is not printed", () => {
   const yaml = 'users:\n- user:\n    token: hunter2\n'.repeat(10);
-  for (const text of [yaml, '{"users":[{"user":{"token":"hunter2"}}]}', btoa(yaml)])
+  for (const text of [yaml, '{"users":[{"user":{"token":"hunter2"}}]}', btoa(yaml), yaml.replaceAll('\n', ' ')])
     for (const value of [text, join(folder, text)])
       expect(() => loadKubeconfig(value)).toThrow(/^The kubeconfig must be the name of a file, not its contents\.$/);
 });
