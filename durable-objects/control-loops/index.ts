@@ -77,7 +77,7 @@ export class ControlLoopsObject {
   readonly #pool = new StepPool({
     now: () => this.#now(),
     mayStart: () => !this.#exhausted,
-    limit: () => this.#congestion.limit,
+    limitOf: (queue) => this.#congestion.stepLimitOf(queue),
     ended: (isLate) => (isLate ? this.#ctx.waitUntil(this.#run(false)) : this.#wake?.()),
   });
   readonly #usesTimers: boolean;

@@ -2,12 +2,22 @@
  * Slows a cluster's controllers while commits are slow. They take a slow call for a slow webhook and start more beside it,
  * which would overload storage further. The limit follows the commits that remove outbox rows, which no webhook delays.
  */
+import type { Queue } from '../../protocol/services/control-loops.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 
-/** A commit that takes this long halves the limit, at most once in this time. A call to a replica may take 2 to 4 s. */
+/** A commit that takes this long halves the limit, at most once in this time. Calls to a replica time out after 2 to 4 s. */
 export const SLOW_COMMIT_MS = 1_500;
-/** Longer than it takes a kubelet's calls for a new pod to show in the commits. */
+/** The limit always grows at this rate, which leaves time for a kubelet's calls for a new pod to show in the commits. */
 export const DOUBLING_MS = 5_000;
+/** A step or a binding counts against the limit only this long, so that a large item or a slow webhook blocks no other. */
+export const COUNTED_MS = 5_000;
+/** They measure time, and would take a late run for downtime. Each of their items writes one object at a time. */
+const UNLIMITED: readonly string[] = [
+  'node-lifecycle',
+  'pod-readiness',
+  'taint-eviction',
+  'pod-eviction',
+] satisfies Queue[];
 const FIRST_LIMIT = 16;
 const MIN_LIMIT = 2;
 
@@ -21,10 +31,15 @@ export class Congestion {
     this.#now = now;
   }
 
-  /** How many items one controller may run at a time, and how many writes each may have in flight. Usually Infinity. */
+  /** How many writes an item may have in flight. Infinity until a commit has been slow. */
   get limit(): number {
     this.#review();
     return Math.floor(this.#grown());
+  }
+
+  /** How many recent steps a controller may have. */
+  stepLimitOf(queue: string): number {
+    return UNLIMITED.includes(queue) ? Infinity : this.limit;
   }
 
   /** Times a commit. It counts as slow while it is still pending. */

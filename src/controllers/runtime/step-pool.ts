@@ -1,4 +1,5 @@
 /** Runs the steps of different items side by side, so that neither a slow item nor a busy controller holds up others. */
+import { COUNTED_MS } from './congestion.ts';
 
 /** Steps that make progress, and whose writes share commits. Beyond these, each controller may always have one. */
 const MAX_BUSY = 32;
@@ -21,14 +22,15 @@ export interface Job {
 interface Step {
   job: Job;
   batch: number;
+  startedAt: number;
   activeAt: number;
 }
 
 interface Hooks {
   now(): number;
   mayStart(): boolean;
-  /** See `Congestion.limit`. */
-  limit(): number;
+  /** See `Congestion.stepLimitOf`. */
+  limitOf(queue: string): number;
   ended(isLate: boolean): void;
 }
 
@@ -100,7 +102,8 @@ export class StepPool {
 
   #fill(): void {
     for (let job = this.#take(); job !== undefined; job = this.#take()) {
-      const step: Step = { job, batch: this.#batch, activeAt: this.#hooks.now() };
+      const now = this.#hooks.now();
+      const step: Step = { job, batch: this.#batch, startedAt: now, activeAt: now };
       this.#activity++;
       const running = job.run(() => {
         this.#activity++;
@@ -123,10 +126,13 @@ export class StepPool {
     const busy = steps.filter((step) => !this.#isStalled(step));
     if (busy.some(({ job }) => job.alone)) return undefined;
     const heads = [...this.#pending.values()].map((pending) => pending.at(-1)!).sort((a, b) => a.rank - b.rank);
-    const perQueue = Math.min(MAX_PER_QUEUE, this.#hooks.limit());
+    const now = this.#hooks.now();
     const next = heads.find(({ job: { queue } }) => {
-      const own = steps.filter(({ job }) => job.queue === queue).length;
-      return own === 0 || (busy.length < MAX_BUSY && own < perQueue && steps.length < MAX_STEPS);
+      const own = steps.filter(({ job }) => job.queue === queue);
+      if (own.length === 0) return true;
+      if (own.filter(({ startedAt }) => now - startedAt < COUNTED_MS).length >= this.#hooks.limitOf(queue))
+        return false;
+      return busy.length < MAX_BUSY && own.length < MAX_PER_QUEUE && steps.length < MAX_STEPS;
     })?.job;
     if (next === undefined || (next.alone && busy.length > 0)) return undefined;
     const pending = this.#pending.get(next.queue)!;

@@ -1,8 +1,9 @@
 /** Controllers start more writes beside slow ones, unless it is storage that is slow. */
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { ControlLoopsObject } from '../../../durable-objects/control-loops/index.ts';
-import { Congestion, DOUBLING_MS, SLOW_COMMIT_MS } from '../../../src/controllers/runtime/congestion.ts';
+import { COUNTED_MS, Congestion, DOUBLING_MS, SLOW_COMMIT_MS } from '../../../src/controllers/runtime/congestion.ts';
 import { STALL_MS, StepPool } from '../../../src/controllers/runtime/step-pool.ts';
+import { Progress } from '../../../src/controllers/workloads/scheduler/progress.ts';
 import { createNode, NODES, PODS } from './objects.ts';
 import { addNode } from './workloads/scheduler-support.ts';
 import { APPS, items, template, workloadCluster } from './workloads/support.ts';
@@ -40,6 +41,13 @@ describe('the limit', () => {
     expect(Array.from({ length: 4 }, () => limitAfter(DOUBLING_MS))).toEqual([4, 8, 16, 32]);
   });
 
+  test('spares the controllers that detect lost nodes and evict their pods', () => {
+    const { congestion, limitAfter } = start();
+    limitAfter(SLOW_COMMIT_MS);
+    const queues = ['replicaset', 'node-lifecycle', 'pod-readiness', 'taint-eviction', 'pod-eviction'];
+    expect(queues.map((queue) => congestion.stepLimitOf(queue))).toEqual([16, Infinity, Infinity, Infinity, Infinity]);
+  });
+
   test('counts a slow commit that failed, and no longer waits for it', async () => {
     const { clock, commit, observed, limitAfter } = start();
     clock.now += SLOW_COMMIT_MS;
@@ -50,13 +58,14 @@ describe('the limit', () => {
 });
 
 test.each([
-  [Infinity, 48],
-  [4, 4],
-])('with a limit of %d, a controller has %d waiting steps', (limit, steps) => {
+  { limit: Infinity, ms: 2_000, steps: 48 },
+  { limit: 4, ms: COUNTED_MS, steps: 4 },
+  { limit: 4, ms: 2 * COUNTED_MS, steps: 8 },
+])('with a limit of $limit, a controller has $steps waiting steps after $ms ms', ({ limit, ms, steps }) => {
   let now = 0;
-  const pool = new StepPool({ now: () => now, mayStart: () => true, limit: () => limit, ended: () => undefined });
+  const pool = new StepPool({ now: () => now, mayStart: () => true, limitOf: () => limit, ended: () => undefined });
   const job = { queue: 'q', alone: false, run: () => new Promise<void>(() => undefined), blocked: () => undefined };
-  for (let pass = 0; pass < 4; pass++, now += STALL_MS) {
+  for (; now < ms; now += STALL_MS) {
     pool.start(Array(100).fill(job));
     pool.close();
   }
@@ -67,8 +76,8 @@ describe('while commits take 3 s', () => {
   const COMMIT_MS = 3_000;
   const COUNT = 40;
 
-  /** Real loops on a fake clock. Their API calls that match `counted` take as long as a commit. */
-  async function slowCluster(counted: RegExp) {
+  /** Real loops on a fake clock. Their API calls that match `counted` take `callMs`. */
+  async function slowCluster(counted: RegExp, callMs = COMMIT_MS) {
     const cluster = await workloadCluster();
     await addNode(cluster, 'n');
     await cluster.settle();
@@ -76,19 +85,20 @@ describe('while commits take 3 s', () => {
       now: cluster.connection.now(),
       toFake: ['Date', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'],
     });
-    const state = { delayMs: COMMIT_MS, pending: 0, peak: 0 };
-    const delay = () => state.delayMs > 0 && new Promise((resolve) => setTimeout(resolve, state.delayMs));
+    const state = { isSlow: true, rejectsNewWork: false, pending: 0, peak: 0 };
+    const delay = (ms: number) => state.isSlow && new Promise((resolve) => setTimeout(resolve, ms));
     const api = async (request: Request): Promise<Response> => {
       if (!counted.test(`${request.method} ${request.url}`)) return cluster.connection.api(request);
       state.peak = Math.max(state.peak, ++state.pending);
-      await delay();
+      await delay(callMs);
       return cluster.connection.api(request).finally(() => state.pending--);
     };
     const keyspace = {
       get: cluster.keyspace.get.bind(cluster.keyspace),
       list: cluster.keyspace.list.bind(cluster.keyspace),
       async propose(...proposal: Parameters<typeof cluster.keyspace.propose>) {
-        if (proposal[0].operations.every(({ type }) => type === 'done')) await delay();
+        if (proposal[0].operations.every(({ type }) => type === 'done')) await delay(COMMIT_MS);
+        else if (state.rejectsNewWork) throw new Error('timed out');
         return cluster.keyspace.propose(...proposal);
       },
     };
@@ -127,8 +137,35 @@ describe('while commits take 3 s', () => {
     await pass(12_000);
     expect(state.peak).toBeGreaterThan(1);
     expect(state.peak).toBeLessThanOrEqual(8);
-    state.delayMs = 0;
+    state.isSlow = false;
     await pass(6_000);
+    expect((await items(cluster, PODS)).map(({ spec }) => spec.nodeName)).toEqual(names.map(() => 'n'));
+  });
+
+  test('bindings that hang do not keep another pod from being bound', async () => {
+    const { cluster, pass } = await slowCluster(/POST .*\/p-\d+\/binding$/, 60_000);
+    await pass(15_000);
+    for (const name of names) await cluster.api.create(PODS, { metadata: { name }, spec: podSpec });
+    await pass(2_000);
+    const spec = { ...podSpec, priorityClassName: 'system-cluster-critical' };
+    await cluster.api.create(PODS, { metadata: { name: 'urgent' }, spec });
+    // The pass that runs the scheduler again may first wait for a commit.
+    await pass(COUNTED_MS + COMMIT_MS + 1_000);
+    expect((await cluster.find(`${PODS}/urgent`)).spec.nodeName).toBe('n');
+  });
+
+  test('pods that were left for later are bound although the request for that run fails', async () => {
+    const { cluster, state, pass } = await slowCluster(/POST .*\/binding$/, 600);
+    await pass(15_000);
+    // The bindings end before the run does.
+    using _ = vi
+      .spyOn(Progress.prototype, 'save')
+      .mockImplementationOnce(() => new Promise((end) => setTimeout(end, 300)));
+    state.rejectsNewWork = true;
+    for (const name of names) await cluster.api.create(PODS, { metadata: { name }, spec: podSpec });
+    await pass(2_000);
+    Object.assign(state, { rejectsNewWork: false, isSlow: false });
+    await pass(COUNTED_MS + 2_000);
     expect((await items(cluster, PODS)).map(({ spec }) => spec.nodeName)).toEqual(names.map(() => 'n'));
   });
 
@@ -139,10 +176,10 @@ describe('while commits take 3 s', () => {
     for (const [i, name] of names.entries())
       await cluster.api.create(PODS, { metadata: { name }, spec: { ...podSpec, nodeName: lost[i % lost.length]! } });
     for (const node of lost) await cluster.api.delete(`${NODES}/${node}`, {});
-    await pass(52_000);
+    await pass(44_000);
     expect(state.peak).toBeGreaterThan(1);
     expect(state.peak).toBeLessThanOrEqual(9);
-    state.delayMs = 0;
+    state.isSlow = false;
     await pass(6_000);
     expect(await items(cluster, PODS)).toEqual([]);
   });

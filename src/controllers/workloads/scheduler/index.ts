@@ -3,6 +3,7 @@
 import { SCHEDULER_USER } from '../../../apiserver/authn/loopback.ts';
 import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
+import { COUNTED_MS } from '../../runtime/congestion.ts';
 import type { Caller } from '../../runtime/connection.ts';
 import type { Controllers } from '../../runtime/controller.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
@@ -38,9 +39,8 @@ async function carryOut(
   holds: ReadonlyMap<string, Hold>,
   progress: Progress,
   payers: Payers,
+  batch: WriteBatch,
 ): Promise<boolean> {
-  const batch = new WriteBatch(cluster, progress);
-  const isCongested = (): boolean => progress.writeCount >= cluster.connection.run.congestion.limit;
   let batches = 0;
   for await (const decision of decisions) {
     if (holds.has(decision.pod.uid) && (decision.type === 'wait' || decision.type === 'preempt')) continue;
@@ -48,7 +48,8 @@ async function carryOut(
       progress.record(decision, 'written', cluster.now);
       continue;
     }
-    if (isCongested()) {
+    if (batch.isCongested) {
+      batch.hasDropped = true;
       await batch.flush();
       // A write that is still in progress requests the next run.
       return batch.isOutdated || !progress.isWriting;
@@ -60,7 +61,7 @@ async function carryOut(
     const client = payers.clientFor(decision.pod);
     if (client !== undefined) batch.add(decision, client);
     else batch.isOutdated ||= decision.type !== 'wait';
-    if (batch.size < BATCH && !isCongested()) continue;
+    if (batch.size < BATCH && !batch.isCongested) continue;
     await batch.flush();
     if (++batches >= BATCHES_PER_RUN) return true;
     if (batches % BATCHES_PER_STEP === 0) await cluster.pause(false);
@@ -81,7 +82,8 @@ async function schedule(cluster: ControllerClient): Promise<Outcome> {
   const costly = await CostlyPods.load(cluster, pending, devices);
   const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
   const decisions = plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter, costly);
-  if (await carryOut(cluster, decisions, holds, progress, payers)) await cluster.enqueue([schedulerWork()]);
+  const batch = new WriteBatch(cluster, progress);
+  if (await carryOut(cluster, decisions, holds, progress, payers, batch)) await cluster.enqueue([schedulerWork()]);
   await release(cluster, snapshot);
   await costly.save(cluster);
   await StoppedSearches.save(cluster, devices?.stopped);
@@ -89,7 +91,9 @@ async function schedule(cluster: ControllerClient): Promise<Outcome> {
   if (progress.hasFailures) cluster.fail();
   const times = [progress.nextRetry(startedAt), payers.heldUntil, costly.nextRetry, devices?.nextRetry ?? Infinity];
   const retry = Math.max(0, Math.min(...times) - cluster.now);
-  return againIn(Math.min(retry, progress.isWriting ? BACKSTOP_MS : Infinity));
+  return againIn(
+    Math.min(retry, progress.isWriting ? BACKSTOP_MS : Infinity, batch.hasDropped ? COUNTED_MS : Infinity),
+  );
 }
 
 /** A delayed item only adds the one that places pods. */

@@ -62,7 +62,8 @@ export class Progress {
   /** Whether a run has been requested that has not started. */
   isWoken = false;
   readonly fence: AllocationFence = new AllocationFence();
-  readonly #writes = new Set<Decision>();
+  /** With the time at which each began. */
+  readonly #writes = new Map<Decision, number>();
   readonly #groups = new Map<string, number>();
   readonly #backoffs: Map<string, Backoff>;
   #turn: Promise<unknown> = Promise.resolve();
@@ -86,8 +87,9 @@ export class Progress {
     return this.#writes.size > 0;
   }
 
-  get writeCount(): number {
-    return this.#writes.size;
+  /** How many of the writes in progress began after this time. */
+  writesAfter(time: number): number {
+    return [...this.#writes.values()].filter((startedAt) => startedAt > time).length;
   }
 
   get hasFailures(): boolean {
@@ -105,30 +107,30 @@ export class Progress {
   holds(now: number): Map<string, Hold> {
     const holds = new Map<string, Hold>();
     for (const [uid, { until, hold }] of this.#backoffs) if (until > now) holds.set(uid, hold);
-    for (const write of this.#writes)
+    for (const write of this.#writes.keys())
       if (write.type !== 'wait' || !holds.has(write.pod.uid)) holds.set(write.pod.uid, holdWhileWriting(write));
     return holds;
   }
 
   isBinding(uid: string): boolean {
-    return [...this.#writes].some(({ type, pod }) => type === 'bind' && pod.uid === uid);
+    return [...this.#writes.keys()].some(({ type, pod }) => type === 'bind' && pod.uid === uid);
   }
 
   /** Sets `failedAt`, and forgets the failures of pods that are neither pending nor held. */
   review(pending: readonly PendingPod[]): void {
     if (!this.hasFailures) return;
     for (const pod of pending) pod.failedAt = this.#backoffs.get(pod.uid)?.failedAt ?? 0;
-    const present = new Set([...pending, ...[...this.#writes].map(({ pod }) => pod)].map(({ uid }) => uid));
+    const present = new Set([...pending, ...[...this.#writes.keys()].map(({ pod }) => pod)].map(({ uid }) => uid));
     for (const uid of this.#backoffs.keys()) if (!present.has(uid)) this.#backoffs.delete(uid);
   }
 
   /** Returns false if too many writes are in progress. */
-  begin(decision: Decision): boolean {
+  begin(decision: Decision, now: number): boolean {
     const group = groupOf(decision.pod);
     const count = this.#groups.get(group) ?? 0;
     if (count >= MAX_WRITES_PER_GROUP || this.#writes.size >= MAX_WRITES) return false;
     increase(this.#groups, group, 1);
-    this.#writes.add(decision);
+    this.#writes.set(decision, now);
     return true;
   }
 

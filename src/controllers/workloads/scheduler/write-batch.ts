@@ -4,6 +4,7 @@ import { schedulerWork } from '../../../apiserver/resources/workload-triggers/sc
 import { logLimited } from '../../../protocol/platform-errors.ts';
 import { within } from '../../../protocol/within.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
+import { COUNTED_MS } from '../../runtime/congestion.ts';
 import { STALL_MS } from '../../runtime/step-pool.ts';
 import type { Decision } from './plan.ts';
 import type { Progress } from './progress.ts';
@@ -15,6 +16,8 @@ const SLOW_MS = STALL_MS - 100;
 export class WriteBatch {
   /** Whether a failed write has made the rest of the plan wrong. */
   isOutdated = false;
+  /** Whether a decision was left for a later run, because too many writes are in progress. */
+  hasDropped = false;
   readonly #cluster: ControllerClient;
   readonly #progress: Progress;
   #writes: Promise<void>[] = [];
@@ -35,9 +38,18 @@ export class WriteBatch {
     return this.#placements > 0;
   }
 
+  /** Whether slow commits allow no further write. */
+  get isCongested(): boolean {
+    const { limit } = this.#cluster.connection.run.congestion;
+    return limit < Infinity && this.#progress.writesAfter(this.#cluster.now - COUNTED_MS) >= limit;
+  }
+
   /** Drops the decision if too many writes are in progress. Their end requests another run. */
   add(decision: Decision, client: ControllerClient): void {
-    if (!this.#progress.begin(decision)) return;
+    if (!this.#progress.begin(decision, this.#cluster.now)) {
+      this.hasDropped = true;
+      return;
+    }
     if (this.size === 0) this.#startedAt = this.#cluster.now;
     if (decision.type === 'bind' || decision.type === 'prepare') this.#placements++;
     this.#writes.push(this.#write(decision, client));
@@ -63,7 +75,7 @@ export class WriteBatch {
     await this.#wakeIfDetached();
     if (typeof result === 'string') return;
     const report: Decision = { type: 'wait', pod: decision.pod, message: result.refusal };
-    if (!progress.begin(report)) return;
+    if (!progress.begin(report, cluster.now)) return;
     await reportRefusal(cluster, decision.pod, result.refusal);
     progress.end(report);
     await this.#wakeIfDetached();

@@ -16,8 +16,8 @@ export const guards: Guard[] = [
   {
     guard: 'slow commits limit the items of a controller',
     file: LOOPS,
-    find: 'limit: () => this.#congestion.limit',
-    replace: 'limit: () => Infinity',
+    find: 'this.#congestion.stepLimitOf(queue)',
+    replace: 'Infinity',
     test: COLLECTS,
   },
   {
@@ -29,10 +29,24 @@ export const guards: Guard[] = [
   },
   {
     guard: 'slow commits limit the bindings',
-    file: 'src/controllers/workloads/scheduler/index.ts',
-    find: 'progress.writeCount >= cluster.connection.run.congestion.limit',
-    replace: 'false',
+    file: 'src/controllers/workloads/scheduler/write-batch.ts',
+    find: 'limit < Infinity &&',
+    replace: 'false &&',
     test: BINDS,
+  },
+  {
+    guard: 'a binding that hangs leaves the limit',
+    file: 'src/controllers/workloads/scheduler/write-batch.ts',
+    find: 'this.#cluster.now - COUNTED_MS',
+    replace: '0',
+    test: `${SLOW} > bindings that hang do not keep another pod from being bound`,
+  },
+  {
+    guard: 'the scheduler returns to the pods that it left',
+    file: 'src/controllers/workloads/scheduler/index.ts',
+    find: 'batch.hasDropped ? COUNTED_MS : Infinity',
+    replace: 'Infinity',
+    test: `${SLOW} > pods that were left for later are bound although the request for that run fails`,
   },
   {
     guard: 'slow commits limit the events',
