@@ -23,11 +23,13 @@ test('the error names a file of secrets that exists', () => {
   expect(() => readSecret('key file', folder)).toThrow(`The key file ${folder} cannot be read: it is a directory.`);
 });
 
-test('a short key in base64 in place of its name is not printed', () => {
-  const key = btoa('-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----');
-  expect(() => readGiven('signing key', key)).toThrow(
-    /^The signing key must be the name of a file, not its contents\.$/,
-  );
+test('a short key in place of its name is not printed', () => {
+  const pem = '-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----';
+  // Each is recognized by one sign only.
+  for (const key of [btoa(pem), pem.replaceAll('\n', ' '), 'hunter2\nhunter2'])
+    expect(() => readGiven('signing key', key)).toThrow(
+      /^The signing key must be the name of a file, not its contents\.$/,
+    );
 });
 
 test("a kubeconfig's text in place of its name is not printed", () => {

@@ -28,7 +28,7 @@ export const guards: Guard[] = [
     file: 'src/local/usage.ts',
     find: '/\\n.|-----BEGIN|',
     replace: '/',
-    test: "test/unit/local/files.test.ts > a flag that is refused or invalid does not print a file's contents",
+    test: 'test/unit/cli/secret-files.test.ts > a short key in place of its name is not printed',
   },
   {
     guard: "a secret of one line in place of its file's name is not printed",
