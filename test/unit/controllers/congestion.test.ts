@@ -1,10 +1,11 @@
 /** Controllers start more writes beside slow ones, unless it is storage that is slow. */
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { ControlLoopsObject } from '../../../durable-objects/control-loops/index.ts';
 import { COUNTED_MS, Congestion, DOUBLING_MS, SLOW_COMMIT_MS } from '../../../src/controllers/runtime/congestion.ts';
 import { STALL_MS, StepPool } from '../../../src/controllers/runtime/step-pool.ts';
 import { Progress } from '../../../src/controllers/workloads/scheduler/progress.ts';
+import { wrap } from '../../../src/keyspace/shared/view.ts';
 import { createNode, NODES, PODS } from './objects.ts';
+import { timedLoops } from './timed-loops.ts';
 import { addNode } from './workloads/scheduler-support.ts';
 import { APPS, items, template, workloadCluster } from './workloads/support.ts';
 
@@ -93,20 +94,14 @@ describe('while commits take 3 s', () => {
       await delay(callMs);
       return cluster.connection.api(request).finally(() => state.pending--);
     };
-    const keyspace = {
-      get: cluster.keyspace.get.bind(cluster.keyspace),
-      list: cluster.keyspace.list.bind(cluster.keyspace),
-      async propose(...proposal: Parameters<typeof cluster.keyspace.propose>) {
-        if (proposal[0].operations.every(({ type }) => type === 'done')) await delay(COMMIT_MS);
+    const keyspace = wrap(cluster.keyspace, {
+      async propose(batch, policyRevision) {
+        if (batch.operations.every(({ type }) => type === 'done')) await delay(COMMIT_MS);
         else if (state.rejectsNewWork) throw new Error('timed out');
-        return cluster.keyspace.propose(...proposal);
+        return cluster.keyspace.propose(batch, policyRevision);
       },
-    };
-    const nothing = async () => undefined;
-    const methods = ['get', 'put', 'delete', 'sync', 'getAlarm', 'setAlarm', 'deleteAlarm'];
-    const ctx = { storage: Object.fromEntries(methods.map((name) => [name, nothing])), waitUntil: nothing };
-    const connection = Object.setPrototypeOf({ api, keyspace, now: () => new Date() }, cluster.connection);
-    const loops = new ControlLoopsObject(ctx as never, connection, undefined, true);
+    });
+    const loops = timedLoops(cluster, { api, keyspace });
     let others = 0;
     /** Other work keeps arriving, as in any busy cluster. */
     const pass = async (ms: number): Promise<void> => {

@@ -1,7 +1,7 @@
 /** With the real clock, work that arrives does not wait for steps that only wait for a commit. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { ControlLoopsObject } from '../../../durable-objects/control-loops/index.ts';
 import { STALL_MS } from '../../../src/controllers/runtime/step-pool.ts';
+import { timedLoops } from './timed-loops.ts';
 import { APPS, template, workloadCluster } from './workloads/support.ts';
 
 afterEach(() => {
@@ -27,11 +27,7 @@ test('new work starts beside a step that waits, and the loops then come to rest'
     if (name === 'slow-') await commit.promise;
     return cluster.connection.api(request);
   };
-  const nothing = async () => undefined;
-  const methods = ['get', 'put', 'delete', 'sync', 'getAlarm', 'setAlarm', 'deleteAlarm'];
-  const ctx = { storage: Object.fromEntries(methods.map((name) => [name, nothing])), waitUntil: nothing };
-  const connection = Object.create(cluster.connection, { api: { value: api }, now: { value: () => new Date() } });
-  const loops = new ControlLoopsObject(ctx as never, connection, undefined, true);
+  const loops = timedLoops(cluster, { api });
   const add = async (name: string): Promise<void> => {
     const spec = { replicas: 1, selector: { matchLabels: { app: name } }, template: template({ app: name }) };
     await cluster.api.create(`${APPS}/replicasets`, { metadata: { name }, spec });

@@ -1,6 +1,6 @@
 import { vi } from 'vitest';
-import { ControlLoopsObject } from '../../../../durable-objects/control-loops/index.ts';
 import type { Cluster } from '../support.ts';
+import { timedLoops } from '../timed-loops.ts';
 
 /** Far above the loops' own pauses, and below the time after which they count a step as stalled. */
 const ROUND_MS = 100;
@@ -25,11 +25,7 @@ export class DistantQuorum {
 
   constructor(cluster: Cluster) {
     vi.useFakeTimers({ now: cluster.connection.now(), toFake: ['Date', 'setTimeout', 'clearTimeout'] });
-    const nothing = async () => undefined;
-    const methods = ['get', 'put', 'delete', 'sync', 'getAlarm', 'setAlarm', 'deleteAlarm'];
-    const ctx = { storage: Object.fromEntries(methods.map((name) => [name, nothing])), waitUntil: nothing };
-    const connection = Object.create(cluster.connection, { now: { value: () => new Date() } });
-    const loops = new ControlLoopsObject(ctx as never, connection, undefined, true);
+    const loops = timedLoops(cluster);
 
     const { keyspace } = cluster;
     const [get, list, work] = [keyspace.get.bind(keyspace), keyspace.list.bind(keyspace), keyspace.work.bind(keyspace)];
