@@ -11,8 +11,12 @@ export const SLOW_COMMIT_MS = 1_500;
 export const DOUBLING_MS = 5_000;
 /** A step or a binding counts against the limit only this long, so that a large item or a slow webhook blocks no other. */
 export const COUNTED_MS = 5_000;
-/** They measure time, and would take a late run for downtime. Each of their items writes one object at a time. */
+/**
+ * For these, a late run has another result: a CronJob misses its starting deadline, and the others take the delay for downtime.
+ * The limit still applies to the writes of each item.
+ */
 const UNLIMITED: readonly string[] = [
+  'cronjob',
   'node-lifecycle',
   'pod-readiness',
   'taint-eviction',

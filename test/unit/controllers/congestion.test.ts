@@ -9,6 +9,8 @@ import { timedLoops } from './timed-loops.ts';
 import { addNode } from './workloads/scheduler-support.ts';
 import { APPS, items, template, workloadCluster } from './workloads/support.ts';
 
+const BATCH = '/apis/batch/v1/namespaces/default';
+
 afterEach(() => {
   vi.useRealTimers();
 });
@@ -162,6 +164,19 @@ describe('while commits take 3 s', () => {
     Object.assign(state, { rejectsNewWork: false, isSlow: false });
     await pass(COUNTED_MS + 2_000);
     expect((await items(cluster, PODS)).map(({ spec }) => spec.nodeName)).toEqual(names.map(() => 'n'));
+  });
+
+  test('CronJobs that are due together meet their starting deadlines', async () => {
+    const { cluster, pass } = await slowCluster(/POST .*\/jobs$/);
+    const dueAt = new Date(Math.ceil((Date.now() + 15_000) / 60_000) * 60_000);
+    const spec = {
+      schedule: `${dueAt.getUTCMinutes()} * * * *`,
+      startingDeadlineSeconds: 15,
+      jobTemplate: { spec: { suspend: true, template: { spec: { ...podSpec, restartPolicy: 'Never' } } } },
+    };
+    for (const name of names) await cluster.api.create(`${BATCH}/cronjobs`, { metadata: { name }, spec });
+    await pass(dueAt.getTime() - Date.now() + 20_000);
+    expect(await items(cluster, `${BATCH}/jobs`)).toHaveLength(COUNT);
   });
 
   test('the pods of lost nodes are collected a few at a time, and all once it is over', async () => {

@@ -49,6 +49,13 @@ export const guards: Guard[] = [
     test: `${SLOW} > pods that were left for later are bound although the request for that run fails`,
   },
   {
+    guard: 'slow commits make no CronJob miss its deadline',
+    file: 'src/controllers/runtime/congestion.ts',
+    find: "'cronjob',",
+    replace: '',
+    test: `${SLOW} > CronJobs that are due together meet their starting deadlines`,
+  },
+  {
     guard: 'slow commits limit the events',
     file: 'durable-objects/control-loops/event-sink.ts',
     find: 'Math.min(PARALLEL, this.#congestion.limit)',
