@@ -26,7 +26,7 @@ export const printableArgument = (arg: string): string =>
 
 /**
  * Whether a flag's value looks like a file's contents, given where its name was meant: several lines, PEM (also in base64),
- * JSON, YAML or long base64. No error may print those.
+ * JSON, YAML, or base64 that is long or wrapped. No error may print those.
  */
 export const isFileContents = (value: string): boolean =>
-  /\n.|-----BEGIN|LS0tLS1CRUdJT|: |\{\s*"|[\w+/=-]{256}/s.test(value);
+  /\n.|-----BEGIN|LS0tLS1CRUdJT|: |\{\s*"|[\w+/=-]{256}|[\w+/]{64} /s.test(value);

@@ -34,7 +34,10 @@ test('a short key in place of its name is not printed', () => {
 
 test("a kubeconfig's text in place of its name is not printed", () => {
   const yaml = 'users:\n- user:\n    token: hunter2\n'.repeat(10);
-  for (const text of [yaml, '{"users":[{"user":{"token":"hunter2"}}]}', btoa(yaml), yaml.replaceAll('\n', ' ')])
+  const json = '{"users":[{"user":{"token":"hunter2"}}]}';
+  // An unquoted variable turns line breaks into spaces. openssl wraps base64 at 64 characters, and base64 at 76.
+  const wrapped = [64, 76].map((width) => btoa(yaml).replace(new RegExp(`.{${width}}`, 'g'), '$& '));
+  for (const text of [yaml, json, btoa(yaml), yaml.replaceAll('\n', ' '), ...wrapped])
     for (const value of [text, join(folder, text)])
       expect(() => loadKubeconfig(value)).toThrow(/^The kubeconfig must be the name of a file, not its contents\.$/);
 });
