@@ -35,11 +35,18 @@ test('a short key in place of its name is not printed', () => {
 test("a kubeconfig's text in place of its name is not printed", () => {
   const yaml = 'users:\n- user:\n    token: hunter2\n'.repeat(10);
   const json = '{"users":[{"user":{"token":"hunter2"}}]}';
-  // An unquoted variable turns line breaks into spaces. openssl wraps base64 at 64 characters, and base64 at 76.
-  const wrapped = [64, 76].map((width) => btoa(yaml).replace(new RegExp(`.{${width}}`, 'g'), '$& '));
+  // An unquoted variable turns line feeds into spaces. Ruby wraps base64 at 60 characters, openssl at 64, and base64 at 76.
+  const wrapped = [60, 64, 76].flatMap((width) =>
+    ['$& ', '$&\r '].map((line) => btoa(yaml).replace(new RegExp(`.{${width}}`, 'g'), line)),
+  );
   for (const text of [yaml, json, btoa(yaml), yaml.replaceAll('\n', ' '), ...wrapped])
     for (const value of [text, join(folder, text)])
       expect(() => loadKubeconfig(value)).toThrow(/^The kubeconfig must be the name of a file, not its contents\.$/);
+});
+
+test('the error names a missing file whose long path has a space', () => {
+  const path = `/${'clusters/'.repeat(8)}My Cluster/key`;
+  expect(() => readGiven('signing key', path)).toThrow(path);
 });
 
 test('a list of kubeconfigs is read although a long name in it looks like base64', () => {
