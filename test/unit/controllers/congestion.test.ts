@@ -7,9 +7,7 @@ import { wrap } from '../../../src/keyspace/shared/view.ts';
 import { createNode, NODES, PODS } from './objects.ts';
 import { timedLoops } from './timed-loops.ts';
 import { addNode } from './workloads/scheduler-support.ts';
-import { APPS, items, template, workloadCluster } from './workloads/support.ts';
-
-const BATCH = '/apis/batch/v1/namespaces/default';
+import { APPS, BATCH, items, template, workloadCluster } from './workloads/support.ts';
 
 afterEach(() => {
   vi.useRealTimers();

@@ -6,11 +6,10 @@ import type { JsonObject } from '../../../src/machinery/api/object.ts';
 import { finished } from '../../support/sliced.ts';
 import { Host, type HostedLoops } from './hosted.ts';
 import { PODS } from './objects.ts';
-import { APPS, template } from './workloads/support.ts';
+import { APPS, BATCH, template } from './workloads/support.ts';
 
 const HOUR = 3_600_000;
 const HUGE = 2_000_000_000;
-const BATCH = '/apis/batch/v1/namespaces/default';
 const TASK = template({}, { restartPolicy: 'Never' });
 /** At this rate the burst is 240 writes, and a batch of 50 comes every two and a half hours. */
 const RATE = 20;

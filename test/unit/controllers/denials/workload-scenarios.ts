@@ -2,7 +2,7 @@
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import type { WorkloadQueue } from '../../../../src/protocol/services/control-loops.ts';
 import { NODES, NOW, NS, PODS } from '../objects.ts';
-import { APPS, template } from '../workloads/support.ts';
+import { APPS, BATCH, template } from '../workloads/support.ts';
 import {
   type Action,
   CLAIM,
@@ -19,7 +19,6 @@ import {
   VOLUMES,
 } from './steps.ts';
 
-const BATCH = '/apis/batch/v1/namespaces/default';
 const SERVICES = `${NS}/services`;
 const NO_NODES = { workloadControllers: true };
 const ONE_NODE = { ...NO_NODES, simulatedNodes: 1 };

@@ -4,6 +4,7 @@ import { PODS } from '../objects.ts';
 import { Cluster } from '../support.ts';
 
 export const APPS = '/apis/apps/v1/namespaces/default';
+export const BATCH = '/apis/batch/v1/namespaces/default';
 
 /** A cluster in memory with the workload controllers, and without nodes. */
 export const workloadCluster = (settings: object = {}): Promise<Cluster> =>
