@@ -6,6 +6,7 @@ import { Progress } from '../../../src/controllers/workloads/scheduler/progress.
 import { wrap } from '../../../src/keyspace/shared/view.ts';
 import { createNode, NODES, PODS } from './objects.ts';
 import { timedLoops } from './timed-loops.ts';
+import { exit, JOBS, jobSpec } from './workloads/batch-support.ts';
 import { addNode } from './workloads/scheduler-support.ts';
 import { APPS, BATCH, items, template, workloadCluster } from './workloads/support.ts';
 
@@ -175,6 +176,24 @@ describe('while commits take 3 s', () => {
     for (const name of names) await cluster.api.create(`${BATCH}/cronjobs`, { metadata: { name }, spec });
     await pass(dueAt.getTime() - Date.now() + 20_000);
     expect(await items(cluster, `${BATCH}/jobs`)).toHaveLength(COUNT);
+  });
+
+  test('Jobs whose pods succeed in time complete, although they are seen after their deadlines', async () => {
+    const { cluster, state, pass } = await slowCluster(/(PUT|PATCH) .*\/jobs\/.*\/status$/);
+    const spec = jobSpec({ activeDeadlineSeconds: 15 });
+    state.isSlow = false;
+    for (const name of names) await cluster.api.create(JOBS, { metadata: { name }, spec });
+    await pass(2_000);
+    state.isSlow = true;
+    await pass(7_000);
+    for (const { metadata } of await items(cluster, PODS)) await exit(cluster, metadata.name);
+    await pass(7_000);
+    const count = async (type: string) =>
+      (await items(cluster, JOBS)).filter(({ status }) => status.conditions?.at(-1).type === type).length;
+    expect(await count('SuccessCriteriaMet')).toBeLessThan(COUNT / 2);
+    state.isSlow = false;
+    await pass(5_000);
+    expect(await count('Complete')).toBe(COUNT);
   });
 
   test('the pods of lost nodes are collected a few at a time, and all once it is over', async () => {

@@ -39,6 +39,8 @@ export const isTrue = (job: KubeObject, type: string): boolean =>
 export const uncountedOf = (job: KubeObject, outcome: 'succeeded' | 'failed'): string[] =>
   texts(at(job, 'status', 'uncountedTerminatedPods', outcome));
 
+export const requiredSuccesses = (job: KubeObject): number => int(at(job, 'spec', 'completions') ?? 1);
+
 function tallyOf(job: KubeObject, pods: readonly JobPod[]): Tally {
   const [spec, status] = [mapOf(job.spec), mapOf(job.status)];
   const indexed = isIndexed(job);
@@ -87,6 +89,18 @@ function deadlineOf(job: KubeObject, now: number): number {
   return (started || now - (now % 1000)) + int(seconds) * 1000;
 }
 
+/**
+ * Whether a run at the deadline would have found the Job successful. Slow commits, the write limit and outages delay
+ * runs, and that must not fail a Job whose pods finished in time.
+ */
+function succeededBy(deadline: number, { job, pods }: Tally): boolean {
+  const ended = pods.filter((pod) => !pod.active && pod.finishedAt < deadline);
+  const { unrecorded, succeeded, succeededIndexes } = tallyOf(job, ended);
+  if (unrecorded.size === 0) return false;
+  const isComplete = ended.length === pods.length && succeeded >= requiredSuccesses(job);
+  return isComplete || matchSuccessPolicy(job, succeededIndexes) >= 0;
+}
+
 function exceedsBackoffLimit({ job, pods, failed }: Tally): boolean {
   const limit = int(at(job, 'spec', 'backoffLimit'));
   if (failed > limit) return true;
@@ -130,6 +144,6 @@ export function progressOf(
   const tally = tallyOf(job, pods);
   const deadline = deadlineOf(job, now);
   const earlier = storedVerdict(job) ?? noted;
-  const verdict = earlier ?? verdictOf(tally, now >= deadline);
+  const verdict = earlier ?? verdictOf(tally, now >= deadline && !succeededBy(deadline, tally));
   return { ...tally, awaitingRetry: awaitingRetry(tally), deadline, verdict, wasDecided: earlier !== undefined };
 }

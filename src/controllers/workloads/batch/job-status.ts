@@ -10,7 +10,7 @@ import { formatTime } from '../../../machinery/api/time.ts';
 import { BURST } from '../pods.ts';
 import type { JobEvent } from './job-events.ts';
 import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';
-import { isTrue, type Progress, uncountedOf, type Verdict } from './job-progress.ts';
+import { isTrue, type Progress, requiredSuccesses, uncountedOf, type Verdict } from './job-progress.ts';
 import type { Scaling } from './job-scaling.ts';
 
 const COMPLETIONS_REACHED: Verdict = {
@@ -110,7 +110,7 @@ export function reportOf(progress: Progress, applied: Scaling, now: number, clea
   const running = new Set(pods.filter((pod) => pod.active && !stopped.has(pod)));
   const active = running.size + applied.create.length;
   const terminating = pods.filter((pod) => pod.terminating).length + removed.size + stopped.size;
-  const isComplete = active === 0 && succeeded >= int(at(job, 'spec', 'completions') ?? 1);
+  const isComplete = active === 0 && succeeded >= requiredSuccesses(job);
   const verdict = progress.verdict ?? (isComplete ? COMPLETIONS_REACHED : undefined);
 
   const tracked = pods.filter((pod) => pod.tracked);

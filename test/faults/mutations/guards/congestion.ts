@@ -56,6 +56,13 @@ export const guards: Guard[] = [
     test: `${SLOW} > CronJobs that are due together meet their starting deadlines`,
   },
   {
+    guard: 'slow commits fail no Job that succeeded in time',
+    file: 'src/controllers/workloads/batch/job-progress.ts',
+    find: ' && !succeededBy(deadline, tally)',
+    replace: '',
+    test: `${SLOW} > Jobs whose pods succeed in time complete, although they are seen after their deadlines`,
+  },
+  {
     guard: 'slow commits limit the events',
     file: 'durable-objects/control-loops/event-sink.ts',
     find: 'Math.min(PARALLEL, this.#congestion.limit)',
