@@ -44,6 +44,11 @@ test("a kubeconfig's text in place of its name is not printed", () => {
       expect(() => loadKubeconfig(value)).toThrow(/^The kubeconfig must be the name of a file, not its contents\.$/);
 });
 
+test.each([49, 64, 90, 100])('wrapped base64 of %i bytes in place of a name is not printed', (bytes) => {
+  const value = btoa('x'.repeat(bytes)).replace(/.{64}/g, '$& ');
+  expect(() => readGiven('token file', value)).toThrow(/not its contents\.$/);
+});
+
 test('the error names a missing file whose long path has a space', () => {
   const path = `/${'clusters/'.repeat(8)}My Cluster/key`;
   expect(() => readGiven('signing key', path)).toThrow(path);
