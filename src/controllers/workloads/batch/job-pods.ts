@@ -42,6 +42,8 @@ export interface JobPod extends Ending {
   active: boolean;
   ready: boolean;
   terminating: boolean;
+  /** When its last container exited. Infinity unless it has ended, and its status shows that time. */
+  exitedAt: number;
   /** Also while it terminates, unless the Job waits for that to end. */
   failed: boolean;
   match: FailureMatch | undefined;
@@ -77,13 +79,18 @@ function sidecarStatuses(pod: KubeObject): JsonObject[] {
   return objects(at(pod, 'status', 'initContainerStatuses')).filter(({ name }) => names.has(name));
 }
 
-function finishedAt(pod: KubeObject): number {
+/** Not finite unless all containers have exited. */
+function lastExit(pod: KubeObject): number {
   const ends = [...objects(at(pod, 'status', 'containerStatuses')), ...sidecarStatuses(pod)].map(({ state }) =>
     Date.parse(text(at(state, 'terminated', 'finishedAt'))),
   );
+  return Math.max(...ends);
+}
+
+function finishedAt(pod: KubeObject): number {
   const ready = condition(at(pod, 'status', 'conditions'), 'Ready');
   const unready = ready?.status === 'False' ? Date.parse(text(ready.lastTransitionTime)) : NaN;
-  const times = [Math.max(...ends), unready, deletedAt(pod)];
+  const times = [lastExit(pod), unready, deletedAt(pod)];
   return times.find(Number.isFinite) ?? Date.parse(pod.metadata.creationTimestamp!);
 }
 
@@ -114,6 +121,7 @@ export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending 
   const failed = phase === 'Failed';
   const match = failed ? matchFailurePolicy(job, pod) : undefined;
   if (isTerminal(pod) && !hasFinalizer(pod, JOB_TRACKING) && match?.action !== 'FailJob') return ending;
+  const exitedAt = lastExit(pod);
   return {
     ...ending,
     object: handleOf(pod),
@@ -123,6 +131,7 @@ export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending 
     active: isActive(pod),
     ready: isActive(pod) && isReady(pod),
     terminating: isTerminating(pod),
+    exitedAt: isTerminal(pod) && Number.isFinite(exitedAt) ? exitedAt : Infinity,
     failed,
     match,
     index: annotatedNumber(pod, INDEX) ?? -1,
@@ -162,6 +171,16 @@ export function currentPods(job: KubeObject, all: readonly (JobPod | Ending)[]):
       failed: pod.failed || (pod.terminating && failsWhenDeleted),
       index: pod.index < indexes ? pod.index : -1,
     }));
+}
+
+/** The pods as they were just before `time`. One that is not known to have exited by then was still running. */
+export function podsBefore(time: number, job: KubeObject, pods: readonly JobPod[]): JobPod[] {
+  return pods.map((pod) => {
+    if (pod.exitedAt < time) return pod;
+    const terminating = (pod.deletedAt ?? Infinity) < time;
+    const failed = terminating && !awaitsTermination(job);
+    return { ...pod, active: !terminating, terminating, succeeded: false, failed, match: undefined };
+  });
 }
 
 export function newPod(job: KubeObject): KubeObject {

@@ -2,7 +2,7 @@
 import { at, condition, int, mapOf, present, text, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { IndexSet } from './index-set.ts';
-import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';
+import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex, podsBefore } from './job-pods.ts';
 import { matchSuccessPolicy } from './job-policies.ts';
 
 /** How a Job ends, as its interim condition. */
@@ -11,6 +11,12 @@ export interface Verdict {
   reason: string;
   message: string;
 }
+
+export const COMPLETIONS_REACHED: Verdict = {
+  type: 'SuccessCriteriaMet',
+  reason: 'CompletionsReached',
+  message: 'Reached expected number of succeeded pods',
+};
 
 interface Tally {
   job: KubeObject;
@@ -89,18 +95,6 @@ function deadlineOf(job: KubeObject, now: number): number {
   return (started || now - (now % 1000)) + int(seconds) * 1000;
 }
 
-/**
- * Whether a run at the deadline would have found the Job successful. Slow commits, the write limit and outages delay
- * runs, and that must not fail a Job whose pods finished in time.
- */
-function succeededBy(deadline: number, { job, pods }: Tally): boolean {
-  const ended = pods.filter((pod) => !pod.active && pod.finishedAt < deadline);
-  const { unrecorded, succeeded, succeededIndexes } = tallyOf(job, ended);
-  if (unrecorded.size === 0) return false;
-  const isComplete = ended.length === pods.length && succeeded >= requiredSuccesses(job);
-  return isComplete || matchSuccessPolicy(job, succeededIndexes) >= 0;
-}
-
 function exceedsBackoffLimit({ job, pods, failed }: Tally): boolean {
   const limit = int(at(job, 'spec', 'backoffLimit'));
   if (failed > limit) return true;
@@ -134,6 +128,19 @@ function verdictOf(tally: Tally, isOverdue: boolean): Verdict | undefined {
   return { type: 'SuccessCriteriaMet', reason: 'SuccessPolicy', message: `Matched rules at index ${rule}` };
 }
 
+/**
+ * The success that a run just before the deadline would have found. Slow commits and the write limit delay runs, and
+ * that must not fail a Job whose pods succeeded in time.
+ */
+function successBefore(deadline: number, job: KubeObject, current: readonly JobPod[]): Verdict | undefined {
+  const pods = podsBefore(deadline, job, current);
+  const tally = tallyOf(job, pods);
+  if (tally.unrecorded.size === 0) return undefined;
+  const isComplete = !pods.some((pod) => pod.active) && tally.succeeded >= requiredSuccesses(job);
+  const verdict = verdictOf(tally, false) ?? (isComplete ? COMPLETIONS_REACHED : undefined);
+  return verdict?.type === 'SuccessCriteriaMet' ? verdict : undefined;
+}
+
 /** `noted` is a verdict that the status does not show yet. */
 export function progressOf(
   job: KubeObject,
@@ -144,6 +151,8 @@ export function progressOf(
   const tally = tallyOf(job, pods);
   const deadline = deadlineOf(job, now);
   const earlier = storedVerdict(job) ?? noted;
-  const verdict = earlier ?? verdictOf(tally, now >= deadline && !succeededBy(deadline, tally));
+  const isOverdue = now >= deadline;
+  const timely = isOverdue ? successBefore(deadline, job, pods) : undefined;
+  const verdict = earlier ?? timely ?? verdictOf(tally, isOverdue);
   return { ...tally, awaitingRetry: awaitingRetry(tally), deadline, verdict, wasDecided: earlier !== undefined };
 }

@@ -10,14 +10,15 @@ import { formatTime } from '../../../machinery/api/time.ts';
 import { BURST } from '../pods.ts';
 import type { JobEvent } from './job-events.ts';
 import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';
-import { isTrue, type Progress, requiredSuccesses, uncountedOf, type Verdict } from './job-progress.ts';
+import {
+  COMPLETIONS_REACHED,
+  isTrue,
+  type Progress,
+  requiredSuccesses,
+  uncountedOf,
+  type Verdict,
+} from './job-progress.ts';
 import type { Scaling } from './job-scaling.ts';
-
-const COMPLETIONS_REACHED: Verdict = {
-  type: 'SuccessCriteriaMet',
-  reason: 'CompletionsReached',
-  message: 'Reached expected number of succeeded pods',
-};
 
 export interface Report {
   status: JsonObject;

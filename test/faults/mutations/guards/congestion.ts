@@ -58,7 +58,7 @@ export const guards: Guard[] = [
   {
     guard: 'slow commits fail no Job that succeeded in time',
     file: 'src/controllers/workloads/batch/job-progress.ts',
-    find: ' && !succeededBy(deadline, tally)',
+    find: 'timely ?? ',
     replace: '',
     test: `${SLOW} > Jobs whose pods succeed in time complete, although they are seen after their deadlines`,
   },

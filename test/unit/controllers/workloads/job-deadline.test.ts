@@ -1,43 +1,73 @@
-/** The controller sees the end of a Job's pods only after `activeDeadlineSeconds`. */
-import { expect, test } from 'vitest';
+/** A Job with `activeDeadlineSeconds` has the same outcome if its controller runs only after the deadline. */
+import { describe, expect, test } from 'vitest';
+import { formatTime } from '../../../../src/machinery/api/time.ts';
+import { PODS } from '../objects.ts';
+import type { Cluster } from '../support.ts';
 import { activePods, exit, failOnLoopErrors, JOBS, jobSpec } from './batch-support.ts';
 import { workloadCluster } from './support.ts';
 
 failOnLoopErrors();
 
+const DEADLINE = 30;
 const COMPLETE = 'Complete CompletionsReached';
+const BY_POLICY = 'Complete SuccessPolicy';
 const OVERDUE = 'Failed DeadlineExceeded';
 const TWO = { completions: 2, parallelism: 2 };
+const QUEUE = { parallelism: 2 };
 const INDEXED = { ...TWO, completionMode: 'Indexed' };
-const FIRST_DECIDES = { ...INDEXED, successPolicy: { rules: [{ succeededCount: 1 }] } };
+const POLICY = { ...INDEXED, successPolicy: { rules: [{ succeededCount: 1 }] } };
 
-// The deadline is at 30 s. Each entry gives the second at which a pod exits, and its code. Other pods keep running.
-test.each([
-  ['one pod succeeds in time', {}, { 29: 0 }, COMPLETE],
-  ['one pod succeeds at the deadline', {}, { 30: 0 }, OVERDUE],
-  ['one pod fails in time', {}, { 10: 1 }, OVERDUE],
-  ['all indexes succeed in time', INDEXED, { 10: 0, 20: 0 }, COMPLETE],
-  ['the last completion is late', TWO, { 10: 0, 40: 0 }, OVERDUE],
-  ['a completion is missing', { completions: 2 }, { 10: 0 }, OVERDUE],
-  ['all workers of a queue end in time', { parallelism: 2 }, { 10: 0, 20: 1 }, COMPLETE],
-  ['a worker of a queue ends late', { parallelism: 2 }, { 10: 0, 40: 0 }, OVERDUE],
-  ['a worker of a queue still runs', { parallelism: 2 }, { 10: 0 }, OVERDUE],
-  ['the success policy is met in time', FIRST_DECIDES, { 10: 0 }, 'Complete SuccessPolicy'],
-  ['the success policy is met late', FIRST_DECIDES, { 40: 0 }, OVERDUE],
+type Step = (cluster: Cluster, pods: string[]) => Promise<unknown>;
+const steps = (act: (cluster: Cluster, name: string) => Promise<unknown>): Step[] =>
+  [0, 1].map((i) => async (cluster, pods) => (await cluster.find(`${PODS}/${pods[i]}`)) && act(cluster, pods[i]!));
+const report = (cluster: Cluster, name: string, status: object) =>
+  cluster.api.mergePatch(`${PODS}/${name}/status`, { status: { ...status } });
+
+const [okA, okB] = steps(exit);
+const [failA, failB] = steps((cluster, name) => exit(cluster, name, 1));
+const [, deleteB] = steps((cluster, name) => cluster.api.delete(`${PODS}/${name}`, {}));
+const [okWithoutTime] = steps((cluster, name) => report(cluster, name, { phase: 'Succeeded' }));
+const [, restartB] = steps((cluster, name) => exit(cluster, name, 1, { phase: 'Running' }));
+const [, unreadyB] = steps((cluster, name) => {
+  const lastTransitionTime = formatTime(cluster.connection.now());
+  return report(cluster, name, { conditions: [{ type: 'Ready', status: 'False', lastTransitionTime }] });
+});
+
+// Steps are listed by their second.
+describe.each([
+  ['one pod succeeds in time', {}, { 29: okA }, COMPLETE],
+  ['one pod succeeds at the deadline', {}, { 30: okA }, OVERDUE],
+  ['one pod succeeds late, and reports no time', {}, { 40: okWithoutTime }, OVERDUE],
+  ['one pod fails in time', {}, { 25: failA }, OVERDUE],
+  ['all indexes succeed in time', INDEXED, { 10: okA, 20: okB }, COMPLETE],
+  ['the last completion is late', TWO, { 10: okA, 40: okB }, OVERDUE],
+  ['a completion is missing', { completions: 2 }, { 10: okA }, OVERDUE],
+  ['all workers end in time', QUEUE, { 10: okA, 20: failB }, COMPLETE],
+  ['a worker ends late', QUEUE, { 10: okA, 40: okB }, OVERDUE],
+  ['a worker waits to restart', QUEUE, { 10: okA, 20: restartB }, OVERDUE],
+  ['an unready worker is deleted late', QUEUE, { 1: unreadyB, 10: okA, 40: deleteB }, OVERDUE],
+  ['a worker is deleted in time, and exits late', QUEUE, { 10: okA, 20: deleteB, 40: failB }, COMPLETE],
+  ['the success policy is met in time', POLICY, { 10: okA }, BY_POLICY],
+  ['the success policy is met late', POLICY, { 40: okA }, OVERDUE],
+  ['a late failure exceeds the limit', { ...POLICY, backoffLimit: 0 }, { 10: okA, 40: failB }, BY_POLICY],
+  ['a late failure fails an index', { ...POLICY, backoffLimitPerIndex: 0 }, { 10: okA, 40: failB }, BY_POLICY],
   ['there is no time and no pod', { completions: 0, activeDeadlineSeconds: 0 }, {}, OVERDUE],
-])('a late run finds that %s', async (_, spec, ends, outcome) => {
-  const cluster = await workloadCluster();
-  await cluster.api.create(JOBS, { metadata: { name: 'pi' }, spec: jobSpec({ activeDeadlineSeconds: 30, ...spec }) });
-  await cluster.settle();
-  const pods = await activePods(cluster);
-  let elapsed = 0;
-  for (const [i, [second, exitCode]] of Object.entries(ends).entries()) {
-    cluster.outage((Number(second) - elapsed) * 1000);
-    elapsed = Number(second);
-    await exit(cluster, pods[i].metadata.name, exitCode);
-  }
-  cluster.outage(60_000);
-  await cluster.settle();
-  const { type, reason } = (await cluster.find(`${JOBS}/pi`)).status.conditions.at(-1);
-  expect(`${type} ${reason}`).toBe(outcome);
+])('%s', (_, more, timeline, outcome) => {
+  test.each(['timely', 'late'])('with a %s controller', async (controller) => {
+    const cluster = await workloadCluster();
+    const spec = jobSpec({ activeDeadlineSeconds: DEADLINE, ...more });
+    await cluster.api.create(JOBS, { metadata: { name: 'pi' }, spec });
+    await cluster.settle();
+    const pods = (await activePods(cluster)).map(({ metadata }) => metadata.name);
+    const start = cluster.connection.now().getTime();
+    for (const [second, step] of Object.entries<Step | undefined>({ ...timeline, 90: undefined })) {
+      const wait = start + Number(second) * 1000 - cluster.connection.now().getTime();
+      if (controller === 'late') cluster.outage(wait);
+      else await cluster.settle().then(() => cluster.pass(wait));
+      await step?.(cluster, pods);
+    }
+    await cluster.settle();
+    const { type, reason } = (await cluster.find(`${JOBS}/pi`)).status.conditions.at(-1);
+    expect(`${type} ${reason}`).toBe(outcome);
+  });
 });
