@@ -42,8 +42,8 @@ export interface JobPod extends Ending {
   active: boolean;
   ready: boolean;
   terminating: boolean;
-  /** When its last container exited. Infinity unless it has ended, and its status shows that time. */
-  exitedAt: number;
+  /** When its last container exited. Undefined unless it has ended, and its status shows that time. */
+  exitedAt: number | undefined;
   /** Also while it terminates, unless the Job waits for that to end. */
   failed: boolean;
   match: FailureMatch | undefined;
@@ -131,7 +131,7 @@ export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending 
     active: isActive(pod),
     ready: isActive(pod) && isReady(pod),
     terminating: isTerminating(pod),
-    exitedAt: isTerminal(pod) && Number.isFinite(exitedAt) ? exitedAt : Infinity,
+    exitedAt: isTerminal(pod) && Number.isFinite(exitedAt) ? exitedAt : undefined,
     failed,
     match,
     index: annotatedNumber(pod, INDEX) ?? -1,
@@ -173,13 +173,17 @@ export function currentPods(job: KubeObject, all: readonly (JobPod | Ending)[]):
     }));
 }
 
-/** The pods as they were just before `time`. One that is not known to have exited by then was still running. */
+/**
+ * The pods as they were just before `time`. An unknown time of exit never favours the Job: the pod counts as still
+ * running, and a failure counts too.
+ */
 export function podsBefore(time: number, job: KubeObject, pods: readonly JobPod[]): JobPod[] {
   return pods.map((pod) => {
-    if (pod.exitedAt < time) return pod;
+    if ((pod.exitedAt ?? Infinity) < time) return pod;
     const terminating = (pod.deletedAt ?? Infinity) < time;
-    const failed = terminating && !awaitsTermination(job);
-    return { ...pod, active: !terminating, terminating, succeeded: false, failed, match: undefined };
+    const earlier = { ...pod, active: !terminating, terminating, succeeded: false };
+    if (pod.failed && !pod.terminating && pod.exitedAt === undefined) return earlier;
+    return { ...earlier, failed: terminating && !awaitsTermination(job), match: undefined };
   });
 }
 

@@ -135,7 +135,8 @@ function verdictOf(tally: Tally, isOverdue: boolean): Verdict | undefined {
 function successBefore(deadline: number, job: KubeObject, current: readonly JobPod[]): Verdict | undefined {
   const pods = podsBefore(deadline, job, current);
   const tally = tallyOf(job, pods);
-  if (tally.unrecorded.size === 0) return undefined;
+  // The status has no times, so only a pod that it does not count yet can show that the Job ended in time.
+  if ([...tally.unrecorded].every((pod) => pod.active)) return undefined;
   const isComplete = !pods.some((pod) => pod.active) && tally.succeeded >= requiredSuccesses(job);
   const verdict = verdictOf(tally, false) ?? (isComplete ? COMPLETIONS_REACHED : undefined);
   return verdict?.type === 'SuccessCriteriaMet' ? verdict : undefined;

@@ -1,4 +1,4 @@
-/** A Job with `activeDeadlineSeconds` has the same outcome if its controller runs only after the deadline. */
+/** Jobs with `activeDeadlineSeconds` whose outcome must not change if the controller runs only after the deadline. */
 import { describe, expect, test } from 'vitest';
 import { formatTime } from '../../../../src/machinery/api/time.ts';
 import { PODS } from '../objects.ts';
@@ -16,6 +16,11 @@ const TWO = { completions: 2, parallelism: 2 };
 const QUEUE = { parallelism: 2 };
 const INDEXED = { ...TWO, completionMode: 'Indexed' };
 const POLICY = { ...INDEXED, successPolicy: { rules: [{ succeededCount: 1 }] } };
+const NO_RETRY = { ...POLICY, backoffLimit: 0 };
+const FATAL = {
+  ...POLICY,
+  podFailurePolicy: { rules: [{ action: 'FailJob', onExitCodes: { operator: 'In', values: [1] } }] },
+};
 
 type Step = (cluster: Cluster, pods: string[]) => Promise<unknown>;
 const steps = (act: (cluster: Cluster, name: string) => Promise<unknown>): Step[] =>
@@ -27,11 +32,17 @@ const [okA, okB] = steps(exit);
 const [failA, failB] = steps((cluster, name) => exit(cluster, name, 1));
 const [, deleteB] = steps((cluster, name) => cluster.api.delete(`${PODS}/${name}`, {}));
 const [okWithoutTime] = steps((cluster, name) => report(cluster, name, { phase: 'Succeeded' }));
+const [, evictB] = steps((cluster, name) => report(cluster, name, { phase: 'Failed', reason: 'Evicted' }));
 const [, restartB] = steps((cluster, name) => exit(cluster, name, 1, { phase: 'Running' }));
 const [, unreadyB] = steps((cluster, name) => {
   const lastTransitionTime = formatTime(cluster.connection.now());
   return report(cluster, name, { conditions: [{ type: 'Ready', status: 'False', lastTransitionTime }] });
 });
+
+async function outcomeOf(cluster: Cluster): Promise<string> {
+  const { type, reason } = (await cluster.find(`${JOBS}/pi`)).status.conditions.at(-1);
+  return `${type} ${reason}`;
+}
 
 // Steps are listed by their second.
 describe.each([
@@ -49,8 +60,13 @@ describe.each([
   ['a worker is deleted in time, and exits late', QUEUE, { 10: okA, 20: deleteB, 40: failB }, COMPLETE],
   ['the success policy is met in time', POLICY, { 10: okA }, BY_POLICY],
   ['the success policy is met late', POLICY, { 40: okA }, OVERDUE],
-  ['a late failure exceeds the limit', { ...POLICY, backoffLimit: 0 }, { 10: okA, 40: failB }, BY_POLICY],
+  ['a late failure exceeds the limit', NO_RETRY, { 10: okA, 40: failB }, BY_POLICY],
   ['a late failure fails an index', { ...POLICY, backoffLimitPerIndex: 0 }, { 10: okA, 40: failB }, BY_POLICY],
+  ['a late failure is fatal', FATAL, { 10: okA, 40: failB }, BY_POLICY],
+  ['a fatal failure comes first', FATAL, { 5: failB, 10: okA }, 'Failed PodFailurePolicy'],
+  ['an eviction comes first', NO_RETRY, { 5: evictB, 10: okA }, 'Failed BackoffLimitExceeded'],
+  ['a deletion comes first', NO_RETRY, { 5: deleteB, 10: okA }, 'Failed BackoffLimitExceeded'],
+  ['a late eviction ends the last worker', QUEUE, { 10: okA, 40: evictB }, OVERDUE],
   ['there is no time and no pod', { completions: 0, activeDeadlineSeconds: 0 }, {}, OVERDUE],
 ])('%s', (_, more, timeline, outcome) => {
   test.each(['timely', 'late'])('with a %s controller', async (controller) => {
@@ -67,7 +83,24 @@ describe.each([
       await step?.(cluster, pods);
     }
     await cluster.settle();
-    const { type, reason } = (await cluster.find(`${JOBS}/pi`)).status.conditions.at(-1);
-    expect(`${type} ${reason}`).toBe(outcome);
+    expect(await outcomeOf(cluster)).toBe(outcome);
   });
+});
+
+test('a late success that the status already counts does not complete the Job after an edit', async () => {
+  const cluster = await workloadCluster();
+  const spec = jobSpec({ activeDeadlineSeconds: DEADLINE, ...POLICY });
+  await cluster.api.create(JOBS, { metadata: { name: 'pi' }, spec });
+  await cluster.settle();
+  const [first] = await activePods(cluster);
+  cluster.outage(40_000);
+  await exit(cluster, first.metadata.name);
+  // The verdict is stored only once the other pod is deleted.
+  cluster.intercept = ({ method }) => (method === 'DELETE' ? 'protected' : undefined);
+  await cluster.settle();
+  expect((await cluster.find(`${JOBS}/pi`)).status.succeeded).toBe(1);
+  await cluster.api.mergePatch(`${JOBS}/pi`, { spec: { activeDeadlineSeconds: DEADLINE - 1 } });
+  cluster.intercept = undefined;
+  await cluster.idle(120_000);
+  expect(await outcomeOf(cluster)).toBe(OVERDUE);
 });
