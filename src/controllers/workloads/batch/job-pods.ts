@@ -87,10 +87,10 @@ function lastExit(pod: KubeObject): number {
   return Math.max(...ends);
 }
 
-function finishedAt(pod: KubeObject): number {
+function finishedAt(pod: KubeObject, exitedAt: number): number {
   const ready = condition(at(pod, 'status', 'conditions'), 'Ready');
   const unready = ready?.status === 'False' ? Date.parse(text(ready.lastTransitionTime)) : NaN;
-  const times = [lastExit(pod), unready, deletedAt(pod)];
+  const times = [exitedAt, unready, deletedAt(pod)];
   return times.find(Number.isFinite) ?? Date.parse(pod.metadata.creationTimestamp!);
 }
 
@@ -117,11 +117,11 @@ function rankOf(pod: KubeObject): number[] {
 /** Of the Job, it reads only fields that cannot change. {@link currentPods} applies the others. */
 export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending {
   const phase = phaseOf(pod);
-  const ending = { succeeded: phase === 'Succeeded', finishedAt: finishedAt(pod), deletedAt: deletedAt(pod) };
+  const exitedAt = lastExit(pod);
+  const ending = { succeeded: phase === 'Succeeded', finishedAt: finishedAt(pod, exitedAt), deletedAt: deletedAt(pod) };
   const failed = phase === 'Failed';
   const match = failed ? matchFailurePolicy(job, pod) : undefined;
   if (isTerminal(pod) && !hasFinalizer(pod, JOB_TRACKING) && match?.action !== 'FailJob') return ending;
-  const exitedAt = lastExit(pod);
   return {
     ...ending,
     object: handleOf(pod),

@@ -12,7 +12,7 @@ export interface Verdict {
   message: string;
 }
 
-export const COMPLETIONS_REACHED: Verdict = {
+const COMPLETIONS_REACHED: Verdict = {
   type: 'SuccessCriteriaMet',
   reason: 'CompletionsReached',
   message: 'Reached expected number of succeeded pods',
@@ -45,7 +45,9 @@ export const isTrue = (job: KubeObject, type: string): boolean =>
 export const uncountedOf = (job: KubeObject, outcome: 'succeeded' | 'failed'): string[] =>
   texts(at(job, 'status', 'uncountedTerminatedPods', outcome));
 
-export const requiredSuccesses = (job: KubeObject): number => int(at(job, 'spec', 'completions') ?? 1);
+/** `active` is the number of active pods. */
+export const completionOf = ({ job, succeeded }: Tally, active: number): Verdict | undefined =>
+  active === 0 && succeeded >= int(at(job, 'spec', 'completions') ?? 1) ? COMPLETIONS_REACHED : undefined;
 
 function tallyOf(job: KubeObject, pods: readonly JobPod[]): Tally {
   const [spec, status] = [mapOf(job.spec), mapOf(job.status)];
@@ -137,8 +139,7 @@ function successBefore(deadline: number, job: KubeObject, current: readonly JobP
   const tally = tallyOf(job, pods);
   // The status has no times, so only a pod that it does not count yet can show that the Job ended in time.
   if ([...tally.unrecorded].every((pod) => pod.active)) return undefined;
-  const isComplete = !pods.some((pod) => pod.active) && tally.succeeded >= requiredSuccesses(job);
-  const verdict = verdictOf(tally, false) ?? (isComplete ? COMPLETIONS_REACHED : undefined);
+  const verdict = verdictOf(tally, false) ?? completionOf(tally, pods.filter((pod) => pod.active).length);
   return verdict?.type === 'SuccessCriteriaMet' ? verdict : undefined;
 }
 
@@ -153,7 +154,7 @@ export function progressOf(
   const deadline = deadlineOf(job, now);
   const earlier = storedVerdict(job) ?? noted;
   const isOverdue = now >= deadline;
-  const timely = isOverdue ? successBefore(deadline, job, pods) : undefined;
+  const timely = isOverdue && earlier === undefined ? successBefore(deadline, job, pods) : undefined;
   const verdict = earlier ?? timely ?? verdictOf(tally, isOverdue);
   return { ...tally, awaitingRetry: awaitingRetry(tally), deadline, verdict, wasDecided: earlier !== undefined };
 }

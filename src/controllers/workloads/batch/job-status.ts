@@ -10,14 +10,7 @@ import { formatTime } from '../../../machinery/api/time.ts';
 import { BURST } from '../pods.ts';
 import type { JobEvent } from './job-events.ts';
 import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';
-import {
-  COMPLETIONS_REACHED,
-  isTrue,
-  type Progress,
-  requiredSuccesses,
-  uncountedOf,
-  type Verdict,
-} from './job-progress.ts';
+import { completionOf, isTrue, type Progress, uncountedOf, type Verdict } from './job-progress.ts';
 import type { Scaling } from './job-scaling.ts';
 
 export interface Report {
@@ -104,15 +97,14 @@ function ending({ job, succeeded }: Progress, verdict: Verdict, time: string, is
 
 /** `applied` is the scaling that this run has carried out. */
 export function reportOf(progress: Progress, applied: Scaling, now: number, clearsStartTime: boolean): Report {
-  const { job, succeeded, awaitingRetry } = progress;
+  const { job, awaitingRetry } = progress;
   const time = formatTime(new Date(now));
   const [removed, stopped] = [new Set(applied.remove), new Set(applied.stop)];
   const pods = progress.pods.filter((pod) => !removed.has(pod));
   const running = new Set(pods.filter((pod) => pod.active && !stopped.has(pod)));
   const active = running.size + applied.create.length;
   const terminating = pods.filter((pod) => pod.terminating).length + removed.size + stopped.size;
-  const isComplete = active === 0 && succeeded >= requiredSuccesses(job);
-  const verdict = progress.verdict ?? (isComplete ? COMPLETIONS_REACHED : undefined);
+  const verdict = progress.verdict ?? completionOf(progress, active);
 
   const tracked = pods.filter((pod) => pod.tracked);
   const isDone = (pod: JobPod): boolean =>
