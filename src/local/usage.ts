@@ -29,6 +29,6 @@ export const printableArgument = (arg: string): string =>
  * JSON, YAML, or base64 that is long or wrapped. No error may print those.
  */
 export const isFileContents = (value: string): boolean =>
-  /\n.|-----BEGIN|LS0tLS1CRUdJT|: |\{\s*"|[\w+/=-]{256}|[\w+/]{60}\s{1,2}(?:[\w+/]{60}|(?:[\w+/=]{4}){1,15}\s{0,2}$)/s.test(
+  /\n.|-----BEGIN|LS0tLS1CRUdJT|: |\{\s*"|[\w+/=-]{256}|[\w+/]{60}\s{1,2}(?:[\w+/]{60}|[\w+/=]{1,60}\s{0,2}$)/s.test(
     value,
   );

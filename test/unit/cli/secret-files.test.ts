@@ -1,4 +1,4 @@
-import { delimiter, join } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 import { findRootKeys } from '../../../src/cli/backup/keys.ts';
 import { loadKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
@@ -49,8 +49,15 @@ test.each([49, 64, 90, 100])('wrapped base64 of %i bytes in place of a name is n
   expect(() => readGiven('token file', value)).toThrow(/not its contents\.$/);
 });
 
+test.each(['AAAAAAAA//AAAAAAAAAA==', 'AAAAAAAAAAA/'])(
+  'base64 ending in %s is not printed once it is resolved',
+  (last) => {
+    expect(() => readGiven('token file', resolve(`${'A'.repeat(64)} ${last}`))).toThrow(/not its contents\.$/);
+  },
+);
+
 test('the error names a missing file whose long path has a space', () => {
-  const path = `/${'clusters/'.repeat(8)}My Cluster/key`;
+  const path = `/${'clusters/'.repeat(8)}My Cluster/key.pem`;
   expect(() => readGiven('signing key', path)).toThrow(path);
 });
 
