@@ -42,8 +42,10 @@ export interface JobPod extends Ending {
   active: boolean;
   ready: boolean;
   terminating: boolean;
-  /** When its last container exited. Undefined unless it has ended, and its status shows that time. */
-  exitedAt: number | undefined;
+  /** When its last container exited. Undefined unless it has succeeded, and its status shows that time. */
+  succeededAt: number | undefined;
+  /** It has failed, restarted or been deleted. */
+  disrupted: boolean;
   /** Also while it terminates, unless the Job waits for that to end. */
   failed: boolean;
   match: FailureMatch | undefined;
@@ -122,6 +124,7 @@ export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending 
   const failed = phase === 'Failed';
   const match = failed ? matchFailurePolicy(job, pod) : undefined;
   if (isTerminal(pod) && !hasFinalizer(pod, JOB_TRACKING) && match?.action !== 'FailJob') return ending;
+  const restarts = restartsOf(pod);
   return {
     ...ending,
     object: handleOf(pod),
@@ -131,11 +134,12 @@ export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending 
     active: isActive(pod),
     ready: isActive(pod) && isReady(pod),
     terminating: isTerminating(pod),
-    exitedAt: isTerminal(pod) && Number.isFinite(exitedAt) ? exitedAt : undefined,
+    succeededAt: ending.succeeded && Number.isFinite(exitedAt) ? exitedAt : undefined,
+    disrupted: failed || restarts > 0 || isDeleting(pod),
     failed,
     match,
     index: annotatedNumber(pod, INDEX) ?? -1,
-    restarts: phase === 'Running' || phase === 'Pending' ? restartsOf(pod) : 0,
+    restarts: phase === 'Running' || phase === 'Pending' ? restarts : 0,
     failures: annotatedNumber(pod, FAILURES) ?? 0,
     ignoredFailures: annotatedNumber(pod, IGNORED_FAILURES) ?? 0,
   };
@@ -171,20 +175,6 @@ export function currentPods(job: KubeObject, all: readonly (JobPod | Ending)[]):
       failed: pod.failed || (pod.terminating && failsWhenDeleted),
       index: pod.index < indexes ? pod.index : -1,
     }));
-}
-
-/**
- * The pods as they were just before `time`. An unknown time of exit never favours the Job: the pod counts as still
- * running, and a failure counts too.
- */
-export function podsBefore(time: number, job: KubeObject, pods: readonly JobPod[]): JobPod[] {
-  return pods.map((pod) => {
-    if ((pod.exitedAt ?? Infinity) < time) return pod;
-    const terminating = (pod.deletedAt ?? Infinity) < time;
-    const earlier = { ...pod, active: !terminating, terminating, succeeded: false };
-    if (pod.failed && !pod.terminating && pod.exitedAt === undefined) return earlier;
-    return { ...earlier, failed: terminating && !awaitsTermination(job), match: undefined };
-  });
 }
 
 export function newPod(job: KubeObject): KubeObject {

@@ -2,7 +2,7 @@
 import { at, condition, int, mapOf, present, text, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { IndexSet } from './index-set.ts';
-import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex, podsBefore } from './job-pods.ts';
+import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';
 import { matchSuccessPolicy } from './job-policies.ts';
 
 /** How a Job ends, as its interim condition. */
@@ -57,9 +57,9 @@ function tallyOf(job: KubeObject, pods: readonly JobPod[]): Tally {
     ({ tracked, uid, index }) => tracked && !recorded.has(uid) && (!indexed || index >= 0),
   );
   // Upstream has released the pods that a success policy stopped, before they can exit.
-  const isSettled = storedVerdict(job)?.reason === 'SuccessPolicy';
-  const successes = isSettled ? [] : unrecorded.filter((pod) => pod.succeeded);
-  const failures = unrecorded.filter((pod) => pod.failed && !isIgnored(pod));
+  const relevant = storedVerdict(job)?.reason === 'SuccessPolicy' ? [] : unrecorded;
+  const successes = relevant.filter((pod) => pod.succeeded);
+  const failures = relevant.filter((pod) => pod.failed && !isIgnored(pod));
   const stored = (key: string): IndexSet => IndexSet.parse(text(status[key]), int(spec.completions));
   // The API rejects an index that is in both sets, so its first outcome stands.
   const newIndexes = (from: readonly JobPod[], other: IndexSet): number[] =>
@@ -134,11 +134,16 @@ function verdictOf(tally: Tally, isOverdue: boolean): Verdict | undefined {
  * The success that a run just before the deadline would have found. Slow commits and the write limit delay runs, and
  * that must not fail a Job whose pods succeeded in time.
  */
-function successBefore(deadline: number, job: KubeObject, current: readonly JobPod[]): Verdict | undefined {
-  const pods = podsBefore(deadline, job, current);
-  const tally = tallyOf(job, pods);
+function successBefore(deadline: number, { job, pods: current, unrecorded }: Tally): Verdict | undefined {
+  // A timely run might have failed the Job for such a pod, and the pod does not show reliably when it was disrupted.
+  if ([...unrecorded].some((pod) => pod.disrupted)) return undefined;
+  const isTimely = ({ succeededAt = Infinity }: JobPod): boolean => succeededAt < deadline;
   // The status has no times, so only a pod that it does not count yet can show that the Job ended in time.
-  if ([...tally.unrecorded].every((pod) => pod.active)) return undefined;
+  if (![...unrecorded].some(isTimely)) return undefined;
+  const pods = current.map((pod) =>
+    pod.succeeded && !isTimely(pod) ? { ...pod, succeeded: false, active: true } : pod,
+  );
+  const tally = tallyOf(job, pods);
   const verdict = verdictOf(tally, false) ?? completionOf(tally, pods.filter((pod) => pod.active).length);
   return verdict?.type === 'SuccessCriteriaMet' ? verdict : undefined;
 }
@@ -154,7 +159,7 @@ export function progressOf(
   const deadline = deadlineOf(job, now);
   const earlier = storedVerdict(job) ?? noted;
   const isOverdue = now >= deadline;
-  const timely = isOverdue && earlier === undefined ? successBefore(deadline, job, pods) : undefined;
+  const timely = isOverdue && earlier === undefined ? successBefore(deadline, tally) : undefined;
   const verdict = earlier ?? timely ?? verdictOf(tally, isOverdue);
   return { ...tally, awaitingRetry: awaitingRetry(tally), deadline, verdict, wasDecided: earlier !== undefined };
 }

@@ -63,6 +63,13 @@ export const guards: Guard[] = [
     test: `${SLOW} > Jobs whose pods succeed in time complete, although they are seen after their deadlines`,
   },
   {
+    guard: 'a late run completes no Job whose pod was disrupted',
+    file: 'src/controllers/workloads/batch/job-progress.ts',
+    find: '(pod) => pod.disrupted',
+    replace: '() => false',
+    test: 'test/unit/controllers/workloads/job-deadline.test.ts > a deleted pod exits with 0 > with a late controller',
+  },
+  {
     guard: 'slow commits limit the events',
     file: 'durable-objects/control-loops/event-sink.ts',
     find: 'Math.min(PARALLEL, this.#congestion.limit)',

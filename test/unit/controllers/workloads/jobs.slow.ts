@@ -308,6 +308,16 @@ describe('Indexed', () => {
     expect(await status()).toMatchObject({ succeeded: 1, completedIndexes: '0' });
   });
 
+  test('a pod that a successPolicy stops does not fail its index', async () => {
+    const successPolicy = { rules: [{ succeededCount: 1 }] };
+    await create({ ...INDEXED, ...BOUND, completions: 2, parallelism: 2, backoffLimitPerIndex: 0, successPolicy });
+    const stopped = (await active())[1]!;
+    await end(0, 'pi-0');
+    await settled(exit(cluster, stopped, 143));
+    expect(await conditions()).toContain('Complete=True SuccessPolicy');
+    expect(await status()).toMatchObject({ completedIndexes: '0', failedIndexes: '' });
+  });
+
   test('two billion indexes are not enumerated', () => {
     const set = IndexSet.parse('0-1999999999,2000000001', 2 ** 31).with([2000000003, 2000000004]);
     expect(String(set)).toBe('0-1999999999,2000000001,2000000003,2000000004');
