@@ -12,6 +12,8 @@ export const TRACKING = 'batch.kubernetes.io/job-tracking';
 const CRASH = 'injected crash';
 
 export const jobSpec = (spec: object = {}) => ({ template: template({}, { restartPolicy: 'Never' }), ...spec });
+/** Part of a Job's spec. Its pods are on a node, so they terminate gracefully. */
+export const BOUND = { template: template({}, { restartPolicy: 'Never', nodeName: 'n' }) };
 
 /** A status that the API rejects is only logged and retried. */
 export function failOnLoopErrors(): void {

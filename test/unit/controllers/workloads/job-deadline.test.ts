@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { formatTime } from '../../../../src/machinery/api/time.ts';
 import { PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
-import { activePods, exit, failOnLoopErrors, JOBS, jobSpec } from './batch-support.ts';
+import { activePods, BOUND, exit, failOnLoopErrors, JOBS, jobSpec } from './batch-support.ts';
 import { template, workloadCluster } from './support.ts';
 
 failOnLoopErrors();
@@ -19,8 +19,6 @@ const INDEXED = { ...TWO, completionMode: 'Indexed' };
 const POLICY = { ...INDEXED, successPolicy: { rules: [{ succeededCount: 1 }] } };
 const NO_RETRY = { ...POLICY, backoffLimit: 0 };
 const ON_FAILURE = { backoffLimit: 1, template: template({}, { restartPolicy: 'OnFailure' }) };
-// Only a pod on a node gets a grace period.
-const BOUND = { ...NO_RETRY, template: template({}, { restartPolicy: 'Never', nodeName: 'n' }) };
 const FATAL = {
   ...POLICY,
   podFailurePolicy: { rules: [{ action: 'FailJob', onExitCodes: { operator: 'In', values: [1] } }] },
@@ -81,7 +79,12 @@ describe.each([
   ['an eviction comes first', NO_RETRY, { 5: evictB, 10: okA }, BACKOFF],
   ['a deletion comes first', NO_RETRY, { 5: deleteB, 10: okA }, BACKOFF],
   ['a deleted pod exits with 0', { backoffLimit: 0 }, { 5: deleteA, 10: okA }, BACKOFF, OVERDUE],
-  ['a deletion comes first, and ends late', BOUND, { 5: deleteB, 10: okA, 40: failB, 41: reapB }, BACKOFF],
+  [
+    'a deletion comes first, and ends late',
+    { ...NO_RETRY, ...BOUND },
+    { 5: deleteB, 10: okA, 40: failB, 41: reapB },
+    BACKOFF,
+  ],
   ['a pod succeeds after too many restarts', ON_FAILURE, { 5: restartedA, 10: okAfterRestartsA }, BACKOFF, OVERDUE],
   ['a late eviction ends the last worker', QUEUE, { 10: okA, 40: evictB }, OVERDUE],
   ['there is no time and no pod', { completions: 0, activeDeadlineSeconds: 0 }, {}, OVERDUE],

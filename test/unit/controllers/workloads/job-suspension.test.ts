@@ -2,8 +2,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
-import { failOnLoopErrors, JOBS, jobSpec } from './batch-support.ts';
-import { items, template, workloadCluster } from './support.ts';
+import { BOUND, failOnLoopErrors, JOBS, jobSpec } from './batch-support.ts';
+import { items, workloadCluster } from './support.ts';
 
 const JOB = `${JOBS}/pi`;
 let cluster: Cluster;
@@ -28,8 +28,7 @@ describe.each(['Failed', 'TerminatingOrFailed'])('with podReplacementPolicy %s',
   const SUSPENDED = { failed: 0, terminating: 0, condition: 'Suspended' };
   beforeEach(async () => {
     cluster = await workloadCluster();
-    const bound = template({}, { restartPolicy: 'Never', nodeName: 'n' });
-    const spec = jobSpec({ parallelism: 2, backoffLimit: 0, podReplacementPolicy, template: bound });
+    const spec = jobSpec({ parallelism: 2, backoffLimit: 0, podReplacementPolicy, ...BOUND });
     await cluster.api.create(JOBS, { metadata: { name: 'pi' }, spec });
     await cluster.settle();
   });

@@ -2,14 +2,21 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { IndexSet } from '../../../../src/controllers/workloads/batch/index-set.ts';
 import { createPod, NOW, NS, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
-import { activePods, crashAtEveryWrite, exit, failOnLoopErrors, JOBS, jobSpec, TRACKING } from './batch-support.ts';
+import {
+  activePods,
+  BOUND,
+  crashAtEveryWrite,
+  exit,
+  failOnLoopErrors,
+  JOBS,
+  jobSpec,
+  TRACKING,
+} from './batch-support.ts';
 import { items, lookAgain, setReady, template, workloadCluster } from './support.ts';
 
 const JOB = `${JOBS}/pi`;
 const INDEX = 'batch.kubernetes.io/job-completion-index';
 const INDEXED = { completionMode: 'Indexed' };
-/** Its pods terminate gracefully. */
-const BOUND = { template: template({}, { restartPolicy: 'Never', nodeName: 'n' }) };
 const onCode = (action: string, code: number) => ({ action, onExitCodes: { operator: 'In', values: [code] } });
 
 let cluster: Cluster;
