@@ -96,6 +96,30 @@ describe('patterns', () => {
     expect(validateSchema({ text: `${'a'.repeat(5000)}!` }, schema)).toHaveLength(1);
   });
 
+  it.each([
+    ['^[\\x{3040}-\\x{309F}]+$', 'ひらがな', 'kana'],
+    ['^[^\\x{2028}\\x{2029}]*$', 'a', '\u2028'],
+    ['^[[:alpha:](]+$', 'a(', ')'],
+    ['^[[:alpha:])]+$', 'a)', '('],
+    ['^[(?=]+$', '?=', 'a'],
+    ['^\\101$', 'A', '1'],
+    ['^\\Q(\\E$', '(', 'Q'],
+  ])('%s is valid, although a part of it would not be', (pattern, good, bad) => {
+    const schema = { type: 'string', pattern };
+    expect(patternError(pattern)).toBeUndefined();
+    expect(validateSchema(good, schema)).toEqual([]);
+    expect(validateSchema(bad, schema)).toHaveLength(1);
+  });
+
+  it.each([
+    ['\\p{Nope}', 'invalid character class range: `\\p{Nope}`'],
+    ['a\\Z', 'invalid escape sequence: `\\Z`'],
+    ['a(?', 'invalid or unsupported Perl syntax: `(?`'],
+    ['a\\', 'trailing backslash at end of expression: ``'],
+  ])("%s gets Go's error", (pattern, message) => {
+    expect(patternError(pattern)).toBe(`error parsing regexp: ${message}`);
+  });
+
   it.each(['(?=a)', '(a', 'a)', '[a', '*a', 'a{2000}', '\\1', '(?<=a)b', 'a**', '\\pX'])(
     '%s does not compile',
     (pattern) => {
