@@ -13,6 +13,6 @@ export function compilePattern(pattern: string): RE2JS | undefined {
 export function patternError(pattern: string): string | undefined {
   const regex = userRegex(pattern);
   if (typeof regex !== 'string') return undefined;
-  // Go quotes the offending part even when it is empty, and re2js does not.
-  return regex.endsWith('`') ? regex : `${regex}: \`\``;
+  // Go quotes an empty part after this message, and re2js does not.
+  return regex.endsWith('trailing backslash at end of expression') ? `${regex}: \`\`` : regex;
 }

@@ -120,6 +120,12 @@ describe('patterns', () => {
     expect(patternError(pattern)).toBe(`error parsing regexp: ${message}`);
   });
 
+  it('nest at most 250 groups', () => {
+    const nested = (depth) => `${'('.repeat(depth)}a${')'.repeat(depth)}`;
+    expect(patternError(nested(250))).toBeUndefined();
+    expect(patternError(nested(251))).toBe('error parsing regexp: expression nests too deeply');
+  });
+
   it.each(['(?=a)', '(a', 'a)', '[a', '*a', 'a{2000}', '\\1', '(?<=a)b', 'a**', '\\pX'])(
     '%s does not compile',
     (pattern) => {
