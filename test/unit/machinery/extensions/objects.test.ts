@@ -121,7 +121,7 @@ describe('patterns', () => {
   });
 
   it('nest at most 250 groups', () => {
-    const nested = (depth) => `${'('.repeat(depth)}a${')'.repeat(depth)}`;
+    const nested = (depth: number) => `${'('.repeat(depth)}a${')'.repeat(depth)}`;
     expect(patternError(nested(250))).toBeUndefined();
     expect(patternError(nested(251))).toBe('error parsing regexp: expression nests too deeply');
   });
